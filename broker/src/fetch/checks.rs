@@ -84,7 +84,7 @@ fn first_offset(partition: &Partition, reader: Reader) -> i64 {
 }
 
 /// The leader, if a consumer asks this follower for an offset below its log. The leader has that
-/// offset in the history, or says that it is out of range.
+/// offset in the remote segments, or says that it is out of range.
 fn leader_for_old_offset(
     partition: &Partition,
     reader: Reader,
@@ -126,7 +126,7 @@ fn serves(partition: &Partition, reader: Reader, nearest: &Nearest, offset: i64)
     partition.serves(purpose).is_ok()
 }
 
-/// Whether `offset` may be in the history. Only the leader knows where that begins and ends.
+/// Whether `offset` may be in the remote segments. Only the leader knows where they begin and end.
 pub(super) fn is_evicted(partition: &Partition, offset: i64) -> bool {
     offset < partition.local_start().0 && partition.tier().is_tiered()
 }
@@ -142,7 +142,7 @@ fn count(
     let view = partition.view();
     let log = wanted.follower_log();
     let is_outside = log.end < view.local_start().0 || view.log_end_offset() < log.end;
-    // An empty log after a history has an epoch, which was compared.
+    // An empty log after remote segments has an epoch, which was compared.
     if is_outside
         || (wanted.last_fetched_epoch.is_none()
             && partition.update(|it| it.send_back(follower.broker, log, view)))

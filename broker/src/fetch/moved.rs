@@ -1,4 +1,5 @@
-//! Sends a follower to the tiered end, so that it copies only the records after the history.
+//! Sends a follower to the tiered end, so that it copies only the records after the remote
+//! segments.
 //!
 //! The leader hands over the producers and the leader epochs at that offset from its own disk. So
 //! a new replica never needs the object store.
@@ -11,11 +12,11 @@ use odradek_protocol::ErrorCode;
 use super::subscription::Wanted;
 use crate::{disk::pool::DiskPool, replica::Partition};
 
-/// The offset at which a follower should begin anew; `None` if it can continue, or if there is no
-/// history. `error` is the result of the follower's fetch so far.
+/// The offset at which a follower should begin anew; `None` if it can continue, or if there are no
+/// remote segments. `error` is the result of the follower's fetch so far.
 pub(super) fn new_start(partition: &Partition, wanted: &Wanted, error: ErrorCode) -> Option<i64> {
     let log = wanted.follower_log();
-    // Such a log has no records, and no state of a history.
+    // Such a log has no records, and no state of remote segments.
     let is_blank = log.start == log.end && wanted.last_fetched_epoch.is_none();
     if !is_blank && error != ErrorCode::OffsetOutOfRange {
         return None;

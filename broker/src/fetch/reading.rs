@@ -85,8 +85,8 @@ pub(crate) struct Reading {
 
 impl Reading {
     /// Sets the partition's offsets. A follower deletes everything below the log start that it is
-    /// told, and its metadata may not show the history yet. So neither eviction nor a lost file
-    /// counts.
+    /// told, and its metadata may not show the remote segments yet. So neither eviction nor a lost
+    /// file counts.
     pub(super) fn note_offsets(&mut self, partition: &Partition, reader: Reader) {
         let bounds = partition.read_bounds();
         self.high_watermark = bounds.high_watermark;

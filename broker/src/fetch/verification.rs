@@ -1,4 +1,4 @@
-//! Verifies the batches that a reader must not take on trust, and reports damage.
+//! Verifies the batches that a reader must not take on trust, and reports corruption.
 
 use std::{io::ErrorKind, sync::Arc};
 

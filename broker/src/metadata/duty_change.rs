@@ -1,4 +1,4 @@
-//! Changes the duty of a broker, also if another broker is the controller.
+//! Changes the state of a broker, also if another broker is the controller.
 //!
 //! The change is idempotent. If the controller changes meanwhile, it is retried on the next one.
 
@@ -20,7 +20,7 @@ use super::{ChangeError, MetadataHandle};
 const IN_FORCE_MAX: Duration = Duration::from_secs(5);
 
 impl MetadataHandle {
-    /// Changes the duty of a broker, and waits until this broker's image has the change.
+    /// Changes the state of a broker, and waits until this broker's image has the change.
     pub(crate) async fn change_duty(
         &self,
         broker: BrokerId,

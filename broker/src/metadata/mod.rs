@@ -21,7 +21,7 @@
 //! - [`topic_policy`]: applies the topic policy to the requests of clients.
 //! - [`voter_file`]: notices that the log of a voter was deleted.
 //! - [`remote`]: requests to a controller on another broker; [`duty_change`]: changes a broker's
-//!   duty through the local or remote controller.
+//!   state through the local or remote controller.
 //! - [`log_reader`]: reads the metadata log on a broker that does not vote; [`log_copy`] applies
 //!   it, and [`log_answer`] serves it on a controller. [`known_voters`] stores where to read it,
 //!   and [`read_position`] how far it was read.

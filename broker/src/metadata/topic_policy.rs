@@ -115,7 +115,8 @@ impl PolicyGuard {
         each.collect()
     }
 
-    /// The policy comes first here, because a move builds on the earlier moves of its request.
+    /// The policy comes first here, because a reassignment builds on the earlier reassignments of
+    /// its request.
     pub(super) fn reassign(
         &self,
         image: &MetadataImage,

@@ -58,7 +58,7 @@ pub(super) enum Leniency {
     Strict,
     /// No other replica can lead in its place, so it may open with corrupt batches.
     Salvage,
-    /// A person has accepted a loss, so it may also end at its damage.
+    /// A person has accepted a loss, so it may also end at its corruption.
     Loss,
 }
 
@@ -73,7 +73,8 @@ pub(crate) struct OfflinePartition {
     pub(super) is_damaged: bool,
     /// A corrupt log is tried again when more than this is allowed.
     pub(super) tried_with: Leniency,
-    /// Whether the log ends below the leader's local start, so that it has no record to add.
+    /// Whether the log ends below the leader's local log start offset, so that it has no record to
+    /// add.
     pub(super) is_behind_leader: bool,
     /// The last leader epoch in which the log was open; `None` if it was not open since the start.
     /// The leader of that epoch still counts the fetches of this replica.

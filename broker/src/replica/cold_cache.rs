@@ -78,7 +78,7 @@ pub(crate) enum Cold {
     Pending,
     /// The bucket has lost the records.
     Lost,
-    /// The offsets up to the local start have no records.
+    /// The offsets up to the local log start offset have no records.
     Gap,
 }
 

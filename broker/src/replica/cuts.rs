@@ -76,8 +76,9 @@ pub(crate) async fn end_after_truncation(
 }
 
 /// Makes the log of a mirror's leader blank, so that it can continue at `log_start`, the start of
-/// its source. Its open transactions go too, because their markers may be deleted. Its history in
-/// the bucket must expire first, so this fails with `BehindStart` until the next retention check.
+/// its source. Its open transactions go too, because their markers may be deleted. Its remote
+/// segments in the bucket must expire first, so this fails with `BehindStart` until the next
+/// retention check.
 pub(crate) async fn empty_mirror(
     replicas: &Arc<Replicas>,
     partition: &Arc<Partition>,

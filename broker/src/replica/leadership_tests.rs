@@ -520,7 +520,7 @@ async fn a_replica_that_is_reassigned_goes_and_comes_back_empty() {
     assert_eq!(partition.following(), None);
 }
 
-/// A move begins, is cancelled at once, and begins again.
+/// A reassignment begins, is cancelled at once, and begins again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replica_that_is_reassigned_while_its_log_is_created_leaves_nothing() {
     for comes_back in [false, true] {

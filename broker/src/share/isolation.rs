@@ -4,7 +4,8 @@
 //! broker [pause](super::pauses) that member, and waits until the member holds no record there. It
 //! asks them in the order of their ids, so that two such brokers cannot wait for each other.
 //!
-//! **Invariant:** a broker that is fenced, silent or too old to know pauses holds up no queue.
+//! **Invariant:** a broker that is fenced, silent or too old to know pauses holds up no share
+//! partition.
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,15 +1,16 @@
-//! Queues: delivers the records of a partition to the members of share groups (KIP-932). This runs
-//! on the partition's leader. The coordinators have the members and the stored state.
+//! Delivers the records of a partition to the members of share groups (KIP-932). This runs on the
+//! partition's leader. The coordinators have the members and the stored state.
 //!
 //! The modules, in the order in which a request passes through them:
 //! - [`session`]: the partitions that a member reads.
 //! - [`requests`]: acknowledges and fetches in all of them; [`waiters`]: the fetches that wait.
 //! - [`isolation`] and [`pauses`]: no other broker serves a member that has a last attempt.
-//! - [`Queues`], in this file: finds or starts the queue of a group and a partition.
+//! - [`Queues`], in this file: finds or starts a share partition (`Queue`).
 //! - [`seat`]: one session's use of a [`queue`].
 //! - [`scan`]: finds batches in the log.
 //! - [`odradek_coordinator::share_partition`]: the state of each record, as a pure state machine.
-//! - [`task`]: the background work of a queue, with [`store`], [`given_up`] and [`dead_letters`].
+//! - [`task`]: the background work of a share partition, with [`store`], [`given_up`] and
+//!   [`dead_letters`].
 //!
 //! Other modules: [`parts`], [`error`].
 //!
@@ -74,7 +75,7 @@ pub(crate) struct Queues {
 }
 
 impl Queues {
-    /// Starts no task: a queue is loaded at its first fetch.
+    /// Starts no task: a share partition is loaded at its first fetch.
     pub(crate) fn new(
         metadata: &MetadataHandle,
         replicas: &Arc<Replicas>,
@@ -123,7 +124,7 @@ impl Queues {
         self.parts.is_stopping.store(true, Ordering::Relaxed);
     }
 
-    /// Ends all queues. Changes that are not stored were never confirmed to a member.
+    /// Ends all share partitions. Changes that are not stored were never confirmed to a member.
     pub(crate) async fn stop(&self) {
         self.tasks.clone().stop().await;
     }

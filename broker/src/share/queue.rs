@@ -2,8 +2,8 @@
 //! its fetches and its task.
 //!
 //! **Invariants:**
-//! - A queue lives within one leader epoch and one stored state. Once it has ended, it delivers
-//!   nothing.
+//! - A share partition lives within one leader epoch and one stored state. Once it has ended, it
+//!   delivers nothing.
 //! - Records change only in [`Queue::change`], which tells the task about its work.
 
 use std::sync::Arc;
@@ -54,7 +54,7 @@ pub(super) struct Queue {
     pub(super) has_earlier_alarm: Notify,
 }
 
-/// The part of a queue that its lock protects.
+/// The part of a share partition that its lock protects.
 #[derive(Debug)]
 pub(super) struct Inner {
     /// Meaningless until the first write is confirmed.
@@ -74,7 +74,7 @@ pub(super) struct Inner {
     pub(super) seats: usize,
 }
 
-/// The news from a queue's task.
+/// The news from a share partition's task.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Status {
     /// The number of the last confirmed write.
@@ -97,7 +97,7 @@ impl Inner {
 }
 
 impl Queue {
-    /// A queue whose task must still be started.
+    /// A share partition whose task must still be started.
     pub(super) fn new(key: Key, partition: Arc<Partition>, parts: &Arc<Parts>) -> Arc<Self> {
         let settings = parts.settings(&key.group);
         let rules = parts.rules(&settings);
@@ -128,7 +128,7 @@ impl Queue {
         })
     }
 
-    /// Fails if the queue has ended. Ends it if its leader epoch is over.
+    /// Fails if the share partition has ended. Ends it if its leader epoch is over.
     pub(super) fn check(&self) -> Result<Status, ShareError> {
         if self.partition.leads_in() != Some(self.epoch) {
             self.end(PartitionError::NotLeader.into());
@@ -175,7 +175,7 @@ impl Queue {
         inner.writes_needed
     }
 
-    /// Waits until that write is confirmed, or the queue ends. Cancellation safe.
+    /// Waits until that write is confirmed, or the share partition ends. Cancellation safe.
     pub(super) async fn written(&self, number: u64) -> Result<(), ShareError> {
         let mut news = self.status.subscribe();
         let status = news.wait_for(|it| number <= it.written || it.ended.is_some());

@@ -39,7 +39,7 @@ pub(crate) struct Wanted {
     pub(crate) deadline: Instant,
 }
 
-/// The places of a fetch among the waiters of its queues.
+/// The places of a fetch among the waiters of its share partitions.
 struct Waiting {
     waiter: Arc<Waiter>,
     seats: Vec<(SharePartitionId, Arc<Seat>)>,
@@ -168,7 +168,7 @@ impl Queues {
         }
     }
 
-    /// The session's seat in a partition. A seat in a queue that has ended is replaced.
+    /// The session's seat in a partition. A seat in a share partition that has ended is replaced.
     fn seat(&self, session: &Session, id: SharePartitionId) -> Result<Arc<Seat>, ShareError> {
         let mut entries = session.entries.lock();
         // Only a request of the same member on another connection can have removed the entry.

@@ -176,7 +176,7 @@ impl Scan {
                 }
             };
             if scan.verify(&view).is_err() {
-                // The batches before the damage can still be delivered.
+                // The batches before the corruption can still be delivered.
                 scan.batches.truncate(1);
                 scan.verify(&view)?;
             }

@@ -1,4 +1,4 @@
-//! One session's use of one queue: acquires and acknowledges records.
+//! One session's use of one share partition: acquires and acknowledges records.
 //!
 //! **Invariants:**
 //! - A new seat gets records only after the coordinator has confirmed the state again. Offsets are
@@ -46,7 +46,7 @@ pub(crate) struct Delivery {
 }
 
 impl Seat {
-    /// Fails if the queue has ended.
+    /// Fails if the share partition has ended.
     pub(super) fn new(queue: &Arc<Queue>, holder: Holder) -> Result<Self, ShareError> {
         let mut inner = queue.inner.lock();
         queue.check()?;
@@ -59,7 +59,7 @@ impl Seat {
         })
     }
 
-    /// `None` without locks. The locks of a queue end with it.
+    /// `None` without locks. The locks of a share partition end with it.
     pub(super) fn attempt(&self) -> Option<Attempt> {
         let attempt = self.queue.inner.lock().records.attempt_of(self.holder);
         attempt.filter(|_| self.queue.check().is_ok())

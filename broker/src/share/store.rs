@@ -1,7 +1,7 @@
-//! Loads the state of a queue from its coordinator, and stores its changes there.
+//! Loads the state of a share partition from its coordinator, and stores its changes there.
 //!
 //! One write is in flight, and the changes of all members meanwhile share the next one. A write is
-//! repeated until it succeeds or the queue is fenced.
+//! repeated until it succeeds or the share partition is fenced.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// The time limit for a search in the bucket.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// Runs until the queue must end.
+/// Runs until the share partition must end.
 pub(super) async fn run(queue: &Queue) -> Result<Infallible, ShareError> {
     let (state_epoch, mut given_up) = load(queue).await?;
     let leader_epoch = queue.epoch.0;

@@ -1,6 +1,7 @@
-//! The one task of a queue: stores changes, ends locks and waits, and writes dead letters.
+//! The one task of a share partition: stores changes, ends locks and waits, and writes dead
+//! letters.
 //!
-//! A queue without sessions and without work ends, so an unused share group has no timer.
+//! A share partition without sessions and without work ends, so an unused share group has no timer.
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
@@ -13,10 +14,10 @@ use crate::replica::PartitionError;
 /// A tick looks at all ranges, so ticks keep this distance.
 const TICK_MS_MIN: i64 = 5;
 
-/// The longest time until a queue notices new settings, or that it is unused.
+/// The longest time until a share partition notices new settings, or that it is unused.
 const TICK_MS_MAX: i64 = 1000;
 
-/// Runs until the queue has ended, or `stop` is cancelled.
+/// Runs until the share partition has ended, or `stop` is cancelled.
 pub(super) async fn run(queue: &Queue, stop: &CancellationToken) {
     let watching = queue.partition.watch(Arc::clone(&queue.waiters) as _, 0);
     let reason = tokio::select! {

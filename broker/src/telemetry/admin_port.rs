@@ -1,7 +1,7 @@
 //! The socket of the admin port: connections, TLS, and the check of each request before its route.
 //!
 //! With `admin.ssl.enable` the port tells HTTPS from HTTP by the first byte. Plain HTTP then serves
-//! only [`OPEN_PATHS`], so probes and scrapers need no certificate authority.
+//! only [`OPEN_PATHS`], so probes and scrapers need no CA.
 //!
 //! **Invariant:** a new path is protected unless it is added to [`OPEN_PATHS`].
 //! **Invariant:** idle connections cannot keep a probe out: a new connection evicts an old one.

@@ -1,4 +1,4 @@
-//! `/v1/brokers/{id}` on the admin port: shows and changes the duty of a broker.
+//! `/v1/brokers/{id}` on the admin port: shows and changes the state of a broker.
 //!
 //! ```text
 //! GET   /v1/brokers/3            its duty, and the progress of a drain or a removal
@@ -26,7 +26,7 @@ use odradek_metadata::duty::DutyChange;
 
 use super::permission::Permission;
 
-/// Why a broker's duty was not changed, in a sentence.
+/// Why a broker's state was not changed, in a sentence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum NotChanged {
     /// The change is not possible in the current state of the cluster.
@@ -38,7 +38,7 @@ pub(crate) enum NotChanged {
 /// A boxed future.
 pub(crate) type Soon<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-/// Changes a broker's duty. The change continues if the client disconnects.
+/// Changes a broker's state. The change continues if the client disconnects.
 pub(crate) type ChangeDuty =
     Box<dyn Fn(i32, DutyChange) -> Soon<Result<(), NotChanged>> + Send + Sync>;
 

@@ -5,7 +5,8 @@
 //! - A *segment object* has batches of one partition, and a *manifest* lists these objects.
 //! - A *tail* is a backup object with the newest batches of many partitions.
 //! - A *pointer* is the metadata record that names a partition's manifest and tails.
-//! - A partition's *history* is its remote segments, of which the bucket may have the only copy.
+//! - In identifiers, `history` means a partition's remote segments, of which the bucket may have
+//!   the only copy.
 //! - A *checkpoint* is a snapshot of the cluster metadata in the bucket.
 //! - The *claim* is the metadata record of the cluster's ownership of its prefix.
 //!

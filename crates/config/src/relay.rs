@@ -50,7 +50,7 @@ impl RelayConfig {
             }
             None
         });
-        // A rehearsal must neither write nor delete below the prefix of the original cluster.
+        // A test restore must neither write nor delete below the prefix of the original cluster.
         let is_rehearsal = tier.restore.as_ref().is_some_and(|it| it.is_rehearsal);
         let lag_max = settings.milliseconds("replica.lag.time.max.ms");
         let interval = settings.milliseconds("replication.bucket.interval.ms");

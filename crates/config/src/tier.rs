@@ -131,7 +131,7 @@ fn contradictions(settings: &Settings) -> impl Iterator<Item = Problem> {
         (
             is_rehearsal && !is_set(CLUSTER_ID),
             REHEARSAL,
-            "a rehearsal needs the id of the original cluster",
+            "a test restore needs the id of the original cluster",
             "set tier.restore.cluster.id; `odradek backup list` shows the id",
         ),
         (

@@ -78,7 +78,7 @@ pub trait Broker: Send + Sync + 'static {
     /// `None` if the listener refuses the token.
     fn principal_of_token(&self, token: &str) -> Option<(String, Vec<String>)>;
 
-    /// Changes the duty of a broker. The change continues if the future is dropped. The error has
+    /// Changes the state of a broker. The change continues if the future is dropped. The error has
     /// a sentence for people.
     fn change_duty(
         &self,
@@ -152,14 +152,14 @@ pub enum Document {
     WhyDenied(String),
 }
 
-/// The changes of a broker's duty that the console offers.
+/// The changes of a broker's state that the console offers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DutyChange {
     /// The broker gets no new replicas.
     Cordon,
     /// Other brokers also lead its partitions.
     Drain,
-    /// The broker has its full duty again.
+    /// The broker returns to normal service.
     Undrain,
 }
 

@@ -35,10 +35,10 @@ pub enum Duty {
 }
 
 impl Duty {
-    /// The config keys that set the duty.
+    /// The config keys that set the broker state.
     pub const KEYS: [&str; 3] = [CORDONED, DRAINED, LEAVING];
 
-    /// The duty that the configuration of one broker sets.
+    /// The broker state that the configuration of one broker sets.
     pub(crate) fn in_configs(configs: &ConfigMap) -> Self {
         let is_true = |key| configs.get(key).is_some_and(|value| **value == *"true");
         if is_true(LEAVING) {
@@ -62,7 +62,7 @@ pub enum DutyChange {
     Drain,
     /// It leaves the cluster.
     Remove,
-    /// It returns to full duty.
+    /// It returns to normal service.
     Undrain,
 }
 
@@ -101,12 +101,12 @@ impl DutyChange {
 }
 
 impl MetadataImage {
-    /// The duty of that broker.
+    /// The state of that broker.
     pub fn duty(&self, broker: BrokerId) -> Duty {
         Duty::in_configs(&self.configs.of(&ConfigResource::broker(broker)))
     }
 
-    /// The brokers with that duty or a later one, sorted by id. They need not be registered.
+    /// The brokers with that state or a later one, sorted by id. They need not be registered.
     pub fn brokers_with(&self, duty: Duty) -> impl Iterator<Item = BrokerId> {
         let single = self.configs.of_single_brokers();
         let with = single.filter(move |(_, configs)| duty <= Duty::in_configs(configs));

@@ -47,7 +47,8 @@ pub fn config_rule(key: &str, is_set_on_topic: bool) -> ConfigRule {
         | "segment.jitter.ms"
         | "segment.ms"
         | "write.caching"
-        // The history of a tiered topic could fill the disks, so it is tiered here too, or refused.
+        // The remote segments of a tiered topic could fill the disks, so the topic is tiered here
+        // too, or refused.
         | "local.retention.bytes"
         | "local.retention.ms"
         | "remote.storage.enable" => (Copy, Skip),

@@ -1,11 +1,11 @@
-//! The disk space that moves may use.
+//! The disk space that reassignments may use.
 //!
 //! **Invariant:** a replica that is going to leave frees nothing, because it stays until its copy
-//! is complete. So the moves of a plan fit in any order, and all at once.
+//! is complete. So the reassignments of a plan fit in any order, and all at once.
 
 use std::collections::BTreeMap;
 
-/// No move fills a disk further than this. The rest is for the growth of its partitions.
+/// No reassignment fills a disk further than this. The rest is for the growth of its partitions.
 pub const PERCENT_MAX: u32 = 90;
 
 /// The disk of a broker, in bytes. Files of other programs only make it smaller.

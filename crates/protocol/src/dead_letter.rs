@@ -3,7 +3,7 @@
 use crate::records::{Compression, recompress::TargetCompression};
 
 /// The metadata of a redrive's committed offset begins with this. Such an offset does not expire,
-/// because the next redrive would then send the same letters again.
+/// because the next redrive would then send the same dead letters again.
 pub const REDRIVE_PREFIX: &str = "redrive ";
 
 /// The prefix of all headers that the broker adds. Their values are text.

@@ -16,7 +16,7 @@
 //! ```
 //! Integers are big-endian. The checksum chain ensures that a stale frame, left by an interrupted
 //! clean-up, is not read as the successor of a new frame. `durable` distinguishes a torn tail,
-//! which is normal after a crash, from damage to bytes that were already synced.
+//! which is normal after a crash, from corruption to bytes that were already synced.
 
 use bytes::Bytes;
 

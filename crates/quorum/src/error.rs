@@ -27,7 +27,7 @@ pub enum LogError {
         path: PathBuf,
         /// Byte position in it.
         position: u64,
-        /// The kind of damage.
+        /// The kind of corruption.
         what: String,
     },
     /// The directory was written by a later version of this program.

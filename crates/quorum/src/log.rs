@@ -240,8 +240,8 @@ impl QuorumLog {
     /// the next purge or [`Self::write_committed`] writes it.
     ///
     /// Not needed for safety. It has two uses. The next start can apply entries without asking
-    /// other voters, and `open` can distinguish damage from a torn tail at the end of the log. If
-    /// this log lacks the entry, the call is ignored: other voters may commit an entry that this
+    /// other voters, and `open` can distinguish corruption from a torn tail at the end of the log.
+    /// If this log lacks the entry, the call is ignored: other voters may commit an entry that this
     /// disk could not take.
     pub fn note_committed(&mut self, id: LogId) {
         if id.index < self.next_index() {
@@ -250,7 +250,7 @@ impl QuorumLog {
     }
 
     /// Writes the last committed entry to the state file, so that the next start can distinguish
-    /// damage from a torn tail.
+    /// corruption from a torn tail.
     pub fn write_committed(&mut self) -> Result<(), LogError> {
         if self.state().committed == self.committed {
             return Ok(());

@@ -66,7 +66,7 @@ pub(crate) struct Segment {
     last: Option<LogId>,
 }
 
-/// The expected end of a segment's entries. Decides whether an earlier end is damage.
+/// The expected end of a segment's entries. Decides whether an earlier end is corruption.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum ScanEnd {
     /// A later segment begins at this index. All entries before it were on the disk.
@@ -218,7 +218,7 @@ impl Segment {
         }
     }
 
-    /// There is no further frame. Decides whether this is the end, a torn tail or damage.
+    /// There is no further frame. Decides whether this is the end, a torn tail or corruption.
     fn end_of_frames(&self, rest: &[u8], until: ScanEnd) -> Result<usize, LogError> {
         let index = self.next_index();
         let torn = rest

@@ -4,7 +4,7 @@
 //! - `observation`: reads brokers and partitions
 //! - `pinning`: reads the `leader.racks` of topics
 //! - `reports`: combines the figures that the brokers report
-//! - [`throttle`]: limits the speed of moves
+//! - [`throttle`]: limits the speed of reassignments
 
 mod observation;
 mod pinning;

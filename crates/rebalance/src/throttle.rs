@@ -47,7 +47,7 @@ pub async fn clear_brokers(admin: &Admin, brokers: &BTreeSet<i32>) -> Result<Ski
     change_brokers(admin, brokers, &deleted(&BROKER_KEYS)).await
 }
 
-/// The topics that list single replicas as throttled, as a move leaves them.
+/// The topics that list single replicas as throttled, as a reassignment leaves them.
 pub async fn listing_topics(admin: &Admin) -> Result<BTreeSet<String>, Error> {
     let names = admin.list_topics().await?.into_keys();
     let topics: Vec<_> = names
@@ -115,7 +115,7 @@ fn topic_throttles(wanted: &ByPartition<Vec<i32>>, current: &ByPartition<Vec<i32
 }
 
 /// Changes the same keys of these brokers. A failure for a broker that is down is only reported:
-/// the move may be the repair of that broker.
+/// the reassignment may be the repair of that broker.
 async fn change_brokers(
     admin: &Admin,
     brokers: &BTreeSet<i32>,

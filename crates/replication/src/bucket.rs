@@ -43,7 +43,7 @@ impl InBucket {
         }
     }
 
-    /// The first offset of the history, if there is one.
+    /// The first offset of the remote segments, if there are any.
     pub fn history_start(&self) -> Option<i64> {
         Some(self.pointer.as_ref()?.history()?.start)
     }

@@ -64,7 +64,7 @@ pub struct FollowerIdentity {
 /// The range of a follower's log: its first offset, and the offset of its next record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct FollowerLog {
-    /// The local start.
+    /// The local log start offset.
     pub start: i64,
     /// The fetch offset.
     pub end: i64,

@@ -1,8 +1,8 @@
 //! Corrupt records: the disk has changed them, or they never reached the disk.
 //!
 //! If the corrupt replica leads and another replica is in sync, the other replica becomes the
-//! leader. A follower truncates its log where the damage begins, and fetches the records again. If
-//! no other replica is in sync, the log stays as it is, because it may be the only copy.
+//! leader. A follower truncates its log where the corruption begins, and fetches the records again.
+//! If no other replica is in sync, the log stays as it is, because it may be the only copy.
 //!
 //! **Invariant:** a follower never tells its leader that it has records which may be corrupt. The
 //! leader would count them as copied, and could acknowledge them.
@@ -23,7 +23,7 @@ use odradek_protocol::LeaderEpoch;
 /// Whether a log has corrupt records, and whether it may drop them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum LogHealth {
-    /// No damage is known.
+    /// No corruption is known.
     Sound,
     /// The log must keep its corrupt records, and the controller must learn of them.
     Suspect {
@@ -33,11 +33,11 @@ pub enum LogHealth {
         found_in: Option<LeaderEpoch>,
     },
     /// The replica was neither in sync nor eligible after that epoch. If it is in sync again, its
-    /// leader has counted only the records below the damage.
+    /// leader has counted only the records below the corruption.
     MayTruncate(Damage),
 }
 
-/// The first offset of each kind of damage.
+/// The first offset of each kind of corruption.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct Damage {
     /// The first batch that the disk has changed.

@@ -17,7 +17,7 @@ use crate::batches::empty_batch;
 /// The offsets from one bridge to the next.
 const BRIDGE_SPAN: i64 = 1 << 30;
 
-/// A wider gap counts as damage. This one takes about a thousand segments.
+/// A wider gap counts as corruption. This one takes about a thousand segments.
 const GAP_MAX: i64 = 1 << 40;
 
 /// The log of a mirror's leader.

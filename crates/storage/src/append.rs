@@ -270,7 +270,7 @@ fn check_leader(records: &Bytes, leader_epoch: LeaderEpoch) -> Result<CheckedBat
                 log_end_offset,
             });
         }
-        // No checksum covers the epoch, so a change of the epoch may be damage. The append ends
+        // No checksum covers the epoch, so a change of the epoch may be corruption. The append ends
         // before the change, so that the leader checks the earlier epoch at the next fetch.
         let epoch = batch.header().partition_leader_epoch;
         if checked

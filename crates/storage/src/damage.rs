@@ -30,9 +30,9 @@ use crate::{
 pub struct VerifiedChunk {
     /// The sound batches.
     pub batches: Vec<RecordBatch>,
-    /// The offsets of the damage that follows these batches.
+    /// The offsets of the corruption that follows these batches.
     pub damaged: Option<Range<i64>>,
-    /// The offset after the batches and the damage.
+    /// The offset after the batches and the corruption.
     pub next_offset: i64,
 }
 
@@ -144,7 +144,7 @@ impl LogView {
     }
 
     /// Reads and verifies batches from the start of `offsets`: at least one, and then up to
-    /// `bytes_max`. Damage and the end of a segment end the chunk.
+    /// `bytes_max`. Corruption and the end of a segment end the chunk.
     pub fn read_verified(
         &self,
         offsets: &Range<i64>,
@@ -203,7 +203,7 @@ impl LogView {
         segment: &'a Segment,
         offset: i64,
     ) -> Result<CheckedWalk<'a>, ReadError> {
-        // The batch before `offset` is a witness for the batch at `offset`.
+        // The batch before `offset` is a cross-check for the batch at `offset`.
         CheckedWalk::whole(segment, offset - 1, || self.state.epochs.read().clone())
     }
 }

@@ -12,7 +12,7 @@ use crate::{
 
 impl LogView {
     /// The state of the producers of the batches below `offset`. `None` if there is none, or if the
-    /// log has a history, which comes with its own state. Does not block.
+    /// log has remote segments, which come with their own state. Does not block.
     pub fn producers_below(&self, offset: i64) -> Option<HistoryState> {
         if offset == 0 || self.has_history() {
             return None;

@@ -160,7 +160,7 @@ pub enum ReadError {
         path: PathBuf,
         /// Where in the file, in bytes.
         position: u64,
-        /// The kind of damage.
+        /// The kind of corruption.
         #[source]
         source: BatchError,
     },
@@ -262,7 +262,7 @@ pub enum OpenError {
         path: PathBuf,
         /// Where in the file, in bytes.
         position: u64,
-        /// The kind of damage.
+        /// The kind of corruption.
         #[source]
         source: BatchError,
     },

@@ -1,8 +1,8 @@
-//! Takes the segments below the local start out of a log.
+//! Takes the segments below the local log start offset out of a log.
 //!
 //! This needs a flush and several syncs, which take seconds on a busy disk. So it runs beside the
-//! writer, like a background flush. Readers are not affected: they stop at the local start. A
-//! writer that must sync gets its turn after each segment.
+//! writer, like a background flush. Readers are not affected: they stop at the local log start
+//! offset. A writer that must sync gets its turn after each segment.
 //!
 //! **Invariant:** the producers of a segment are saved before its files are renamed.
 
@@ -25,7 +25,7 @@ use crate::{
     state::LogState,
 };
 
-/// The closed segments that are wholly below the local start.
+/// The closed segments that are wholly below the local log start offset.
 ///
 /// Dropping this value leaves them to the next [`Log::expire`](crate::log::Log::expire).
 #[derive(Debug)]
@@ -100,7 +100,7 @@ impl ExpiredSegments {
     }
 }
 
-/// The number of segments before the one that has the local start.
+/// The number of segments before the one that has the local log start offset.
 fn count(state: &LogState) -> usize {
     state.segments().index_of(state.local_start()).unwrap_or(0)
 }

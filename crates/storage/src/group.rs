@@ -225,8 +225,8 @@ impl Group<'_> {
     }
 
     /// The epoch to note for the next batch. Epochs never fall within a log, so a lower one in a
-    /// leader's batch is damage that no checksum covers. The leader has confirmed the epoch of the
-    /// record before it (see `check_leader`), so that epoch continues.
+    /// leader's batch is corruption that no checksum covers. The leader has confirmed the epoch of
+    /// the record before it (see `check_leader`), so that epoch continues.
     fn credible(&self, epoch: LeaderEpoch) -> LeaderEpoch {
         // The leader has not seen the epochs of deleted records.
         let is_empty = self.run.next_offset <= self.log.state.local_start();

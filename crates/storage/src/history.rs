@@ -1,16 +1,17 @@
 //! A log whose oldest records are kept elsewhere, in an object store.
 //!
 //! Such a log has two starts. Clients may read from the *log start* on. This crate has only the
-//! records from the [`LocalStart`] on. The records between the two are the *history*.
+//! records from the [`LocalStart`] on. The records between the two are in remote segments
+//! (`history`).
 //!
-//! The producers and the leader epochs of the history still matter: a retry must be recognised,
-//! and two replicas must find where they differ. A replica that never had the history
-//! [installs](Log::install) this state from another one.
+//! The producers and the leader epochs of the remote segments still matter: a retry must be
+//! recognised, and two replicas must find where they differ. A replica that never had the remote
+//! segments [installs](Log::install) this state from another one.
 //!
 //! **Invariants:**
 //! - `log start <= local start`.
-//! - A log knows the epochs of its history only together with the producers at its first segment.
-//!   So an empty log that names the epoch of its last record has the whole state.
+//! - A log knows the epochs of its remote segments only together with the producers at its first
+//!   segment. So an empty log that names the epoch of its last record has the whole state.
 
 use std::sync::{Arc, atomic::Ordering};
 
@@ -83,7 +84,7 @@ impl LogView {
         LocalStart(self.state.local_start())
     }
 
-    /// Notes the first offset of the history, or that there is no history. Does not block.
+    /// Notes the first offset of the remote segments, or that there are none. Does not block.
     pub fn set_history_start(&self, start: Option<i64>) {
         let start = start.unwrap_or(i64::MAX);
         self.state.history_start.store(start, Ordering::Release);

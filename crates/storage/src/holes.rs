@@ -1,7 +1,7 @@
 //! Holes: the offsets of segment files that were missing at the start.
 //!
 //! Compaction keeps the last batch of each segment. So a segment that ends before the next one
-//! begins is always damage, and a gap inside a segment is not. Everything here blocks.
+//! begins is always corruption, and a gap inside a segment is not. Everything here blocks.
 
 use std::{ops::Range, sync::Arc};
 

@@ -207,7 +207,7 @@ impl Segment {
     }
 }
 
-/// Calls `see` for each batch. Returns `false` if damage has ended the walk.
+/// Calls `see` for each batch. Returns `false` if corruption has ended the walk.
 fn visit(
     walk: Result<BatchWalk, ReadError>,
     mut see: impl FnMut(&BatchAt),

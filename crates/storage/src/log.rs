@@ -55,7 +55,7 @@ impl Log {
         Self::open_with(context, options, Tolerance::MissingEnd)
     }
 
-    /// Like [`open_short`](Self::open_short), but also gives up the valid batches after damage.
+    /// Like [`open_short`](Self::open_short), but also gives up the valid batches after corruption.
     pub fn open_up_to_damage(
         context: &LogContext,
         options: &OpenOptions,
@@ -81,7 +81,7 @@ impl Log {
         Self::restore_bits_and_open(context, options, Tolerance::CorruptBatches)
     }
 
-    /// Like [`salvage`](Self::salvage), but fails if any damage remains.
+    /// Like [`salvage`](Self::salvage), but fails if any corruption remains.
     pub fn mend(
         context: &LogContext,
         options: &OpenOptions,
@@ -220,9 +220,9 @@ impl Log {
         self.expire_evicted_producers(now_ms.saturating_sub(expiration_ms));
     }
 
-    /// Raises the local start to `offset`, for `DeleteRecords` or to follow the leader. The
-    /// next [`expire`](Self::expire) finds the segments wholly below it. Returns whether the offset
-    /// moved. The change is durable once the caller has checkpointed it.
+    /// Raises the local log start offset to `offset`, for `DeleteRecords` or to follow the leader.
+    /// The next [`expire`](Self::expire) finds the segments wholly below it. Returns whether the
+    /// offset moved. The change is durable once the caller has checkpointed it.
     pub fn advance_log_start(&mut self, offset: i64) -> Result<bool, LogError> {
         self.check_writable()?;
         let log_start_offset = self.state.local_start();

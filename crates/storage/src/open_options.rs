@@ -15,9 +15,9 @@ pub struct OpenOptions {
     /// lost synced records and is refused: remove the entry before deleting a log, and lower it
     /// before truncating one.
     pub recovery_point: i64,
-    /// The local start, from `log-start-offset-checkpoint`; 0 if it has no entry.
+    /// The local log start offset, from `log-start-offset-checkpoint`; 0 if it has no entry.
     pub log_start_offset: i64,
-    /// The first offset of the [history](crate::history), if the log has one.
+    /// The first offset of the [remote segments](crate::history), if the log has any.
     pub history_start: Option<i64>,
     /// How the previous process that used the log directory stopped.
     pub previous_stop: PreviousStop,

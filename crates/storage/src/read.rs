@@ -49,7 +49,7 @@ pub enum Located {
     Empty,
     /// The position is not in memory. Call [`LogView::locate_on_disk`] on a thread that may block.
     NeedsDisk,
-    /// The offset is below the local start or above the log end.
+    /// The offset is below the local log start offset or above the log end.
     OutOfRange,
 }
 
@@ -84,7 +84,7 @@ impl LogView {
         Self { state }
     }
 
-    /// The first offset that clients may read, here or in the [history](crate::history).
+    /// The first offset that clients may read, here or in the [remote segments](crate::history).
     pub fn log_start_offset(&self) -> i64 {
         self.state.log_start_offset()
     }
@@ -327,8 +327,8 @@ fn slice(
     }
 }
 
-/// The batch that holds the wanted offset, or the next one after it. Damage below `kept_from` is no
-/// error, because those records are deleted.
+/// The batch that holds the wanted offset, or the next one after it. Corruption below `kept_from`
+/// is no error, because those records are deleted.
 fn find_start(
     segment: &Segment,
     wanted: &Wanted,
@@ -389,7 +389,7 @@ fn is_withheld(segment: &Segment, batch: &BatchAt, upper_offset: i64) -> bool {
 
 /// Whether this batch, or a later one in its segment, may have records.
 fn has_records_from(segment: &Segment, start: BatchAt) -> Result<bool, ReadError> {
-    // Of the empty batches, only those that replace damage have a body.
+    // Of the empty batches, only those that replace corruption have a body.
     let is_empty = |batch: &BatchAt| {
         batch.header.record_count == 0
             && (batch.header.total_len() == HEADER_LEN || verify_crc(segment, batch).is_ok())

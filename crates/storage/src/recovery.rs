@@ -14,8 +14,8 @@
 //! below the recovery point means that synced data was lost. Recovery does not cut the log then:
 //! the log does not open, and the error gives the position. A caller that has another copy can
 //! [accept](crate::log::Log::open_short) that, if no valid batch follows. A caller that has no
-//! complete copy can [salvage](crate::log::Log::salvage) the log, or
-//! [end it at the damage](crate::log::Log::open_up_to_damage).
+//! complete copy can [salvage](crate::log::Log::salvage) the log, or [end it at the
+//! corruption](crate::log::Log::open_up_to_damage).
 //!
 //! Recovery needs no free space. It cuts and removes files. It skips index entries and snapshots
 //! that do not fit on the disk; this only costs time later.
@@ -88,7 +88,7 @@ pub struct Recovery {
     pub had_damaged_aborts: bool,
 }
 
-/// The damage below the recovery point with which a log opens.
+/// The corruption below the recovery point with which a log opens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Tolerance {
     None,
@@ -114,7 +114,7 @@ pub(crate) fn open(
     let disk = context.disk().as_ref();
     finish_swaps(&context.files, &options.dir)?;
     let mut epochs = match LeaderEpochCache::load(disk, &options.dir) {
-        // The batches on this disk do not have the epochs of a history.
+        // The batches on this disk do not have the epochs of remote segments.
         Err(CheckpointError::Malformed { .. }) if options.history_start.is_none() => {
             LeaderEpochCache::default()
         }
@@ -488,8 +488,8 @@ impl Opening<'_> {
     }
 
     /// The first offset whose epoch the log keeps. A crash may have interrupted a restart at the
-    /// end of a history. So the history's epochs count only together with the producers at the
-    /// first segment, or with later records: a full disk may have had no room for those producers.
+    /// end of remote segments. So their epochs count only together with the producers at the first
+    /// segment, or with later records: a full disk may have had no room for those producers.
     fn first_known(&self, first_offset: i64, end_offset: i64) -> Result<i64, IoError> {
         let Some(start) = self.options.history_start.filter(|it| *it < first_offset) else {
             return Ok(first_offset);

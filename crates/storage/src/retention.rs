@@ -1,4 +1,4 @@
-//! Retention: moves the local start past the expired segments.
+//! Retention: moves the local log start offset past the expired segments.
 //!
 //! The oldest segments expire first. A segment with records at or above the high watermark never
 //! expires. One segment always remains: if all have expired, a new empty one is rolled first.
@@ -49,11 +49,11 @@ impl Log {
         .map_or(Ok(None), ExpiredSegments::delete)
     }
 
-    /// Moves the local start past the oldest segments that are beyond `limits`, and end at or below
-    /// `upper`. Their age is measured at `expiry_ms`; with `None`, no segment is too old. In a log
-    /// with a [history](crate::history), the log start stays.
+    /// Moves the local log start offset past the oldest segments that are beyond `limits`, and end
+    /// at or below `upper`. Their age is measured at `expiry_ms`; with `None`, no segment is too
+    /// old. In a log with [remote segments](crate::history), the log start stays.
     ///
-    /// Returns the segments that are wholly below the local start now, if there are any.
+    /// Returns the segments that are wholly below the local log start offset now, if there are any.
     pub fn expire(
         &mut self,
         limits: Retention,
@@ -94,7 +94,7 @@ impl LogView {
     }
 }
 
-/// How many of the oldest segments are beyond `limits`, or below the local start.
+/// How many of the oldest segments are beyond `limits`, or below the local log start offset.
 fn count_expired(
     state: &LogState,
     segments: &Segments,

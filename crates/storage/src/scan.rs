@@ -298,7 +298,7 @@ impl BatchWalk {
         self.cached.as_ref().map_or_default(|it| it.path())
     }
 
-    /// The error for damage at the position of the walk.
+    /// The error for corruption at the position of the walk.
     pub(crate) fn corrupt(&self, source: BatchError) -> ReadError {
         ReadError::Corrupt {
             path: self.path(),

@@ -22,7 +22,7 @@ use crate::{
 pub struct Scrubbed {
     /// The size of the sound batches.
     pub bytes: u64,
-    /// The damage that has ended the step.
+    /// The corruption that has ended the step.
     pub corrupt: Option<CorruptRange>,
     /// Where the next step begins.
     pub next_offset: i64,
@@ -59,14 +59,14 @@ impl CorruptRange {
     }
 }
 
-/// The kinds of damage, by their remedy.
+/// The kinds of corruption, by their remedy.
 #[derive(Debug)]
 pub enum Finding {
     /// A patch may fit.
     Corrupt(CorruptRange),
     /// The file with these offsets was missing at the start.
     Hole(Range<i64>),
-    /// The file with this offset is lost or unreadable, or the damage is below the log start.
+    /// The file with this offset is lost or unreadable, or the corruption is below the log start.
     Unreadable(i64),
 }
 
@@ -97,7 +97,7 @@ impl std::fmt::Display for Finding {
 }
 
 impl LogView {
-    /// The first damage from about `offset` to the end of its segment.
+    /// The first corruption from about `offset` to the end of its segment.
     pub fn diagnose(&self, offset: i64) -> Result<Option<Finding>, ReadError> {
         let start = self.state.local_start();
         let offsets = offset.max(start)..offset.max(start) + 1;
@@ -190,7 +190,7 @@ impl LogView {
         Ok(step)
     }
 
-    /// Moves `range` to the next damage, or makes it empty at the end of the step.
+    /// Moves `range` to the next corruption, or makes it empty at the end of the step.
     fn walk_sound(
         &self,
         range: &mut CorruptRange,

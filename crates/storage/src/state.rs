@@ -51,7 +51,7 @@ pub(crate) struct LogState {
     dir: PathBuf,
     segments: ArcSwap<Segments>,
     local_start: AtomicI64,
-    /// The first offset of the [history](crate::history); `i64::MAX` if there is none.
+    /// The first offset of the [remote segments](crate::history); `i64::MAX` if there are none.
     pub(crate) history_start: AtomicI64,
     /// The records below this offset were produced to another topic. Only in memory.
     pub(crate) inherited_end: AtomicI64,
@@ -321,7 +321,7 @@ impl LogState {
 
     /// The log is empty now, and its next record gets `offset`. Only while flushes are excluded.
     pub(crate) fn restart_at(&self, offset: i64) {
-        // In this order, the local start is never above the log end offset.
+        // In this order, the local log start offset is never above the log end offset.
         self.local_start.fetch_min(offset, Ordering::AcqRel);
         self.lower_recovery_point(offset);
         self.log_end_offset.store(offset, Ordering::Release);

@@ -169,7 +169,7 @@ impl Log {
 /// The end offset and the size of a segment without the batch that holds `offset`. Recovery finds
 /// the same end. It is below `offset` if compaction left a gap there.
 ///
-/// The header of that batch may be corrupt. Damage that reaches from readable records below
+/// The header of that batch may be corrupt. Corruption that reaches from readable records below
 /// `offset` across `offset` is an error, because the cut would remove these records.
 fn place_of_cut(segment: &Segment, offset: i64, log_start: i64) -> Result<(i64, u32), ReadError> {
     let mut walk = CheckedWalk::headers(segment, offset - 1)?;

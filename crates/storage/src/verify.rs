@@ -3,11 +3,11 @@
 //! The witnesses of a base offset are the neighbours of its batch, the end of the segment, and the
 //! positions in memory. A batch begins where the previous one ends, or later after compaction. So a
 //! lowered offset overlaps the previous batch, and a raised offset overlaps the next one. The
-//! witness of a leader epoch is the leader epoch cache.
+//! cross-check of a leader epoch is the leader epoch cache.
 //!
-//! A batch that has moved inside a gap of compaction overlaps nothing. Its witness is the offset
-//! index, which has the batches on both sides of each gap. Only a walk that verifies checksums asks
-//! it, so a corrupt index neither stops a consumer nor keeps a log from opening.
+//! A batch that has moved inside a gap of compaction overlaps nothing. Its cross-check is the
+//! offset index, which has the batches on both sides of each gap. Only a walk that verifies
+//! checksums asks it, so a corrupt index neither stops a consumer nor keeps a log from opening.
 
 use std::ops::Range;
 
@@ -32,7 +32,7 @@ pub(crate) struct DamagedRange {
     pub(crate) only_batch: Option<i64>,
 }
 
-/// Fails if a hole follows `segment`, or if damage hides its end.
+/// Fails if a hole follows `segment`, or if corruption hides its end.
 pub(crate) fn check_no_hole(segment: &Segment) -> Result<(), ReadError> {
     if !segment.is_sealed() {
         return Ok(());
@@ -95,7 +95,7 @@ impl<'a> CheckedWalk<'a> {
         Ok(checked)
     }
 
-    /// Where the previous batch ends. After an error, the damage begins at this offset.
+    /// Where the previous batch ends. After an error, the corruption begins at this offset.
     pub(crate) const fn next_offset(&self) -> i64 {
         self.next_offset
     }
@@ -142,8 +142,8 @@ impl<'a> CheckedWalk<'a> {
         }))
     }
 
-    /// The first batch that reaches `offset`; `None` if every batch ends below it. Earlier damage
-    /// is an error only if it may hide that offset.
+    /// The first batch that reaches `offset`; `None` if every batch ends below it. Earlier
+    /// corruption is an error only if it may hide that offset.
     pub(crate) fn seek(&mut self, offset: i64) -> Result<Option<BatchAt>, ReadError> {
         let mut passed = None;
         loop {
@@ -167,7 +167,7 @@ impl<'a> CheckedWalk<'a> {
         self.walk.read(batch)
     }
 
-    /// Moves the walk behind the damage that it has just reported.
+    /// Moves the walk behind the corruption that it has just reported.
     pub(crate) fn skip_damage(&mut self) -> Result<DamagedRange, ReadError> {
         let from = self.next_offset;
         let position = self.position();

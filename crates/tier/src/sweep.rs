@@ -102,7 +102,7 @@ pub fn choose_base(
     claim: &BucketRecord,
     delay_ms: i64,
 ) -> Option<CheckpointName> {
-    // A later checkpoint may be the work of a twin.
+    // A later checkpoint may be the work of a clone.
     let is_own = |name: &CheckpointName| {
         name.generation == claim.generation && name.sequence <= claim.checkpoint
     };
@@ -151,7 +151,7 @@ impl Sweeper {
             generation,
             previous: name.sequence - 1,
         };
-        // In order: a twin that finds its next name free must find the name before it free too.
+        // In order: a clone that finds its next name free must find the name before it free too.
         for (older, _) in checkpoints.iter().filter(|(it, _)| *it < name) {
             swept.delete(bucket, vec![older.key()]).await?;
         }

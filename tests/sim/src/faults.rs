@@ -91,7 +91,7 @@ pub(crate) enum Event {
     LateObject,
     /// A replica was checked whose first records are only in the bucket.
     Eviction,
-    /// A replica was checked from whose history retention had deleted records.
+    /// A replica was checked from whose remote segments retention had deleted records.
     TieredRetention,
     /// A backup was restored and compared.
     Restore,

@@ -25,7 +25,7 @@ pub(crate) struct Credentials {
 }
 
 impl Credentials {
-    /// Makes a new authority and its two certificates, valid for two days.
+    /// Makes a new CA and its two certificates, valid for two days.
     pub(crate) fn make(folder: &Path) -> anyhow::Result<Self> {
         fs::create_dir_all(folder)?;
         let made = Self {

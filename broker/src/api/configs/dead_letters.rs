@@ -23,7 +23,7 @@ use crate::{
 
 const PREFIX_KEY: &str = "errors.deadletterqueue.topic.name.prefix";
 
-/// Enough for a letter without a copy, apart from its group id.
+/// Enough for a dead letter without a copy, apart from its group id.
 const EMPTY_LETTER_BYTES: usize = 700;
 
 /// Refuses a dead-letter topic that cannot work or that the client may not use. Otherwise adds
@@ -145,7 +145,7 @@ pub(super) fn check_prefix(
 }
 
 /// Refuses the opt-out of a topic that a group still uses. A group that the client cannot change
-/// does not count, so nobody can force letters on another user's topic.
+/// does not count, so nobody can force dead letters on another user's topic.
 pub(super) fn check_opt_out(
     ctx: &RequestContext,
     image: &MetadataImage,

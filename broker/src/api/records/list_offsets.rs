@@ -5,7 +5,7 @@
 //! report this limit until it has caught up with its predecessor (KIP-207). Otherwise offsets could
 //! go backwards.
 //!
-//! A search by time then continues in the bucket, if the partition has a history there.
+//! A search by time then continues in the bucket, if the partition has remote segments there.
 
 use std::{sync::Arc, time::Duration};
 

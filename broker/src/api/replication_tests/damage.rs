@@ -148,7 +148,8 @@ async fn a_follower_does_not_adopt_a_raised_epoch_that_its_leader_has_no_records
 }
 
 /// Broker 3 lacks three batches of epoch 0 and one of epoch 1. The leader's disk changes the last
-/// batch of epoch 0, and broker 3 fetches one batch at a time, so that no neighbour is a witness.
+/// batch of epoch 0, and broker 3 fetches one batch at a time, so that no neighbour serves as a
+/// cross-check.
 async fn check_that_a_changed_header_is_not_copied(replicas: &[i32], byte: u64, mask: u8) {
     let cluster = Cluster::start("replica.lag.time.max.ms=500\nreplica.fetch.max.bytes=1").await;
     cluster.create("t", replicas, &[]).await;
@@ -259,7 +260,7 @@ async fn a_damaged_follower_drops_nothing_while_it_could_be_elected() {
     produce_soon(&leader, "a").await;
     let before = cluster.partition("t").partition_epoch;
     follower.update(|it| it.doubt_from(0, follower.view()));
-    // The report of the damage ends the leader epoch, so the first attempt may fail.
+    // The report of the corruption ends the leader epoch, so the first attempt may fail.
     let attempts = async { while produce(&leader, "b").await.is_none() {} };
     timeout(SOON, attempts).await.expect("committed in time");
     cluster.agree("t", &[1, 2]).await;

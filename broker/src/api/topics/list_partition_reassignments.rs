@@ -1,7 +1,7 @@
 //! ListPartitionReassignments: the partitions that are moving to other brokers (KIP-455).
 //!
-//! **Invariant:** the answer has every move that was started before the request. Tools remove the
-//! throttles when the list is empty.
+//! **Invariant:** the answer has every reassignment that was started before the request. Tools
+//! remove the throttles when the list is empty.
 
 use odradek_metadata::{PartitionImage, TopicImage};
 use odradek_protocol::{
@@ -45,7 +45,7 @@ pub(in crate::api) async fn handle(
     }
 }
 
-/// The moves among these partitions; `None` if there are none.
+/// The reassignments among these partitions; `None` if there are none.
 fn moves(
     topic: &TopicImage,
     partitions: impl IntoIterator<Item = i32>,

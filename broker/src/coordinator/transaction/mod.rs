@@ -157,7 +157,7 @@ impl Transactions {
         })
     }
 
-    /// Follows the metadata and does the upkeep, until `stop` is cancelled.
+    /// Follows the metadata and does the maintenance, until `stop` is cancelled.
     pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) {
         let all = async {
             tokio::join!(

@@ -36,7 +36,7 @@ pub(crate) struct Disks {
     listener: String,
     last: Arc<Survey>,
     surveyed_at: Option<Instant>,
-    /// The surveys in a row that allowed no move.
+    /// The surveys in a row that allowed no reassignment.
     fruitless: u32,
 }
 

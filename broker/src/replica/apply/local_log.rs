@@ -200,7 +200,7 @@ pub(super) fn open(
     Ok((opened, recovery))
 }
 
-/// Runs recovery. It accepts more damage if the log cannot be copied from another replica.
+/// Runs recovery. It accepts more corruption if the log cannot be copied from another replica.
 fn recover(
     logs: &Logs,
     log: &LogToOpen,
@@ -225,7 +225,7 @@ fn recover(
         opened => Ok(opened?),
     };
     let (mut opened, recovery) = match open() {
-        // Only another replica has all epochs of a history. The batches have the later ones.
+        // Only another replica has all epochs of remote segments. The batches have the later ones.
         Err(OpenLogError::Open(OpenError::LeaderEpochs(CheckpointError::Malformed { .. })))
             if is_irreplaceable || log.assignment.others.is_empty() =>
         {
@@ -246,7 +246,7 @@ fn recover(
 }
 
 /// Opens a log whose end is missing or corrupt, so that it can get that end from the bucket. If
-/// valid batches follow the damage, and the bucket has them all, a new log replaces it.
+/// valid batches follow the corruption, and the bucket has them all, a new log replaces it.
 fn reopen(
     logs: &Logs,
     log: &LogToOpen,

@@ -17,7 +17,7 @@
 //! - [`path`]: whether a replica uses the relay.
 //! - [`pointers`]: tells partitions about their records in the bucket.
 //! - [`repair`]: opens offline logs again, and takes unusable logs offline.
-//! - [`turns`]: leaves room on the disk pool for other upkeep.
+//! - [`turns`]: leaves room on the disk pool for other maintenance.
 //! - [`inventory`]: compares the log directory with the metadata at the start.
 //! - [`strays`]: deletes the folders of topics that were deleted while this broker was down.
 //! - [`tiered_strays`]: those that wait for the bucket.

@@ -242,7 +242,7 @@ fn failed(replicas: &Arc<Replicas>, partition: &Arc<Partition>, error: &CleanErr
     let is_repaired = is_damage && partition.scrub().examine_all();
     let failure = partition.cleaning().failed(reason, backoff, now_ms);
     if is_repaired {
-        // The examination has reported the damage.
+        // The examination has reported the corruption.
         return;
     }
     tracing::error!(

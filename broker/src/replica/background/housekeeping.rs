@@ -4,8 +4,8 @@
 //! [`make_room`].
 //!
 //! One timer (`log.retention.check.interval.ms`) goes through the partitions. The work runs on the
-//! disk pool's threads for upkeep, so the other threads are free for appends. A second timer runs
-//! only while there are files to remove.
+//! disk pool's threads for maintenance, so the other threads are free for appends. A second timer
+//! runs only while there are files to remove.
 
 use std::{sync::Arc, time::Duration};
 

@@ -38,7 +38,7 @@ const UNREPAIRED_MAX: usize = 16;
 /// The work of the task that repairs a log.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub(crate) struct Unrepaired {
-    /// Where damage was seen.
+    /// Where corruption was seen.
     pub(crate) offsets: BTreeSet<i64>,
     pub(crate) has_task: bool,
 }
@@ -66,7 +66,7 @@ impl Partition {
 }
 
 impl PartitionScrub<'_> {
-    /// Asks for a repair of the damage at `offset`, if there is any.
+    /// Asks for a repair of the corruption at `offset`, if there is any.
     pub(crate) fn repair_later(self, offset: i64) {
         let mut unrepaired = self.partition.unrepaired.lock();
         if unrepaired.offsets.len() < UNREPAIRED_MAX {
@@ -96,7 +96,7 @@ impl PartitionScrub<'_> {
         });
     }
 
-    /// Whether damage is known below `offset`.
+    /// Whether corruption is known below `offset`.
     pub(crate) fn is_damaged_below(self, offset: i64) -> bool {
         let awaits_repair = || {
             let unrepaired = self.partition.unrepaired.lock();
@@ -168,8 +168,8 @@ impl PartitionScrub<'_> {
         self.on_disk_thread(|scrub| _ = scrub.examine_all());
     }
 
-    /// Checks the whole log, because compaction has met damage. Returns whether the damage is
-    /// repaired, or will be repaired from another replica.
+    /// Checks the whole log, because compaction has met corruption. Returns whether the corruption
+    /// is repaired, or will be repaired from another replica.
     pub(crate) fn examine_all(self) -> bool {
         let offsets = self.partition.local_start().0..self.partition.view.log_end_offset();
         match self.partition.replica_counts() {
@@ -237,7 +237,7 @@ impl PartitionScrub<'_> {
         );
     }
 
-    /// Whether the log has known damage.
+    /// Whether the log has known corruption.
     pub(crate) fn is_corrupt(self) -> bool {
         self.partition
             .state(|it| it.health().damaged_from().is_some())

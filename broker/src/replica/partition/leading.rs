@@ -66,7 +66,8 @@ impl Partition {
         self.state(|it| it.nearest(brokers, offset))
     }
 
-    /// The lowest local start of all live replicas; `None` while this replica does not lead.
+    /// The lowest local log start offset of all live replicas; `None` while this replica does not
+    /// lead.
     pub(crate) fn low_watermark(&self) -> Option<i64> {
         let start = self.local_start().0;
         self.state(|it| Some(it.leading()?.low_watermark(start)))

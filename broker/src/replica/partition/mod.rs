@@ -393,7 +393,8 @@ impl Partition {
         self.state(|it| it.missing_start(&self.view))
     }
 
-    /// The local start, as far as retention or a request has moved it. Other copies may follow it.
+    /// The local log start offset, as far as retention or a request has moved it. Other copies may
+    /// follow it.
     pub(crate) fn decided_start(&self) -> i64 {
         self.missing_start()
             .map_or_else(|| self.local_start().0, |it| it.start)

@@ -101,7 +101,8 @@ impl Partition {
         Ok(())
     }
 
-    /// Moves the local start, in memory, but never back. Returns the new log start. Blocks.
+    /// Moves the local log start offset, in memory, but never back. Returns the new log start.
+    /// Blocks.
     pub(crate) fn delete_records(&self, below: DeleteBelow) -> Result<i64, DeleteRecordsError> {
         let mut log = self.lock_log().ok_or(DeleteRecordsError::Closed)?;
         if !self.is_leader() {

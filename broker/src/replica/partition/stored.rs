@@ -9,7 +9,7 @@ pub(crate) struct StoredOffsets {
     pub(crate) recovery_point: i64,
     /// All records below this offset are committed.
     pub(crate) high_watermark: i64,
-    /// The local start: this disk has no record below this offset.
+    /// The local log start offset: this disk has no record below this offset.
     pub(crate) log_start: i64,
     /// The log is compacted below this offset.
     pub(crate) cleaned_to: i64,

@@ -1,6 +1,6 @@
-//! A partition and its records in the bucket: the pointer, and reads of the history.
+//! A partition and its records in the bucket: the pointer, and reads of the remote segments.
 //!
-//! Replication knows only the local start. Each replica evicts its own segments.
+//! Replication knows only the local log start offset. Each replica evicts its own segments.
 
 use std::sync::Arc;
 
@@ -56,7 +56,7 @@ impl PartitionTier<'_> {
         });
     }
 
-    /// Whether records below the local start may be in the bucket, now or in a moment.
+    /// Whether records below the local log start offset may be in the bucket, now or in a moment.
     pub(crate) fn is_tiered(self) -> bool {
         self.partition.cleaning.config().tiering.is_enabled
             || self.pointer().is_some_and(|it| it.owns_log_start())
@@ -74,8 +74,8 @@ impl PartitionTier<'_> {
         (!offsets.is_empty()).then_some(offsets)
     }
 
-    /// Finds records of the history in memory, or asks for their download. Watchers are notified
-    /// when a download ends.
+    /// Finds records of the remote segments in memory, or asks for their download. Watchers are
+    /// notified when a download ends.
     pub(crate) fn read_history(self, request: &ReadRequest) -> Cold {
         let Some(pointer) = self.pointer().filter(|it| request.offset < it.end) else {
             return Cold::Gap;
@@ -85,7 +85,7 @@ impl PartitionTier<'_> {
         self.partition.services.cold.read(folder, request, cold_end)
     }
 
-    /// Wakes the fetches that wait for records of the history.
+    /// Wakes the fetches that wait for records of the remote segments.
     pub(crate) fn history_has_arrived(self) {
         self.partition.watchers.notify();
     }

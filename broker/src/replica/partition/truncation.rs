@@ -38,7 +38,7 @@ impl Partition {
         let changed = log.truncate(&truncation, history, self.services.clock.now_ms());
         let log_end = self.view.log_end_offset();
         self.cleaning.truncated(log_end);
-        // The log may be empty although the state of its history could not be written.
+        // The log may be empty although the state of its remote segments could not be written.
         let has_restarted =
             truncation.cut() == Cut::RestartAt(log_end) && self.local_start().0 == log_end;
         if log.is_broken() {

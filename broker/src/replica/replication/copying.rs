@@ -298,7 +298,7 @@ fn outcome(followed: &Followed, done: Option<Result<i64, FollowError>>) -> Copie
     match done {
         Some(Ok(log_end)) => {
             let view = followed.partition.view();
-            // The state of a history gives an empty log an epoch, and may move no offset.
+            // The state of remote segments gives an empty log an epoch, and may move no offset.
             let has_new_epoch = !followed.told_epoch && view.epoch_of_last_record().is_some();
             let has_changed = has_new_epoch || (view.local_start().0, log_end) != followed.told;
             Copied::Done { has_changed }
@@ -307,7 +307,7 @@ fn outcome(followed: &Followed, done: Option<Result<i64, FollowError>>) -> Copie
         None | Some(Err(FollowError::EpochOver | FollowError::Closed)) => Copied::Outdated,
         Some(Err(error)) => {
             if matches!(&error, FollowError::Log(error) if matches!(**error, LogError::Read(_))) {
-                // Damage may have stopped a truncation.
+                // Corruption may have stopped a truncation.
                 followed.partition.scrub().examine_all_later();
             }
             failed(followed, &ErrorChain(&error))

@@ -1,7 +1,7 @@
-//! Builds a batch of dead letters. A letter's headers name its record.
+//! Builds a batch of dead letters. A dead letter's headers name its record.
 //!
-//! A letter above the topic's size limit goes alone, and compressed. A record that is deleted,
-//! corrupt or still too large gets a letter without a copy, whose message has the reason.
+//! A dead letter above the topic's size limit goes alone, and compressed. A record that is deleted,
+//! corrupt or still too large gets a dead letter without a copy, whose message has the reason.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -26,10 +26,10 @@ use crate::replica::{
 const RECORD_OVERHEAD: usize = 36;
 const HEADER_OVERHEAD: usize = 10;
 
-/// A batch takes no more letters at this size, even if the topic allows more.
+/// A batch takes no more dead letters at this size, even if the topic allows more.
 const BATCH_BYTES_ENOUGH: usize = 1 << 20;
 
-/// The record to copy, or the end of the message of a letter without a copy.
+/// The record to copy, or the end of the message of a dead letter without a copy.
 type Original<'a> = Result<&'a Record<'a>, &'static str>;
 
 const GONE: &str = " It is not copied: it is deleted or corrupt.";
@@ -40,7 +40,8 @@ const TOO_LARGE: &str = " It is not copied: it exceeds max.message.bytes of this
 pub(super) struct Format {
     pub(super) bytes_max: u32,
     pub(super) compression: Option<TargetCompression>,
-    /// A compacted topic refuses a letter without a key, and deletes a letter without a value.
+    /// A compacted topic refuses a dead letter without a key, and deletes a dead letter without a
+    /// value.
     pub(super) is_compacted: bool,
 }
 
@@ -72,8 +73,8 @@ pub(super) struct Letters {
 }
 
 impl Letters {
-    /// Returns a batch with the first of the due letters, and the number of copies that it should
-    /// have but lacks. Blocks.
+    /// Returns a batch with the first of the due dead letters, and the number of copies that it
+    /// should have but lacks. Blocks.
     pub(super) fn build(&self) -> Result<(RecordBatch, u64), LetterError> {
         let mut missing = 0;
         let remark = if self.has_copies { GONE } else { "" };
@@ -210,7 +211,7 @@ impl Letters {
             .iter()
             .map(|(name, value)| (name.as_bytes(), Some(value.as_bytes())));
         let copied = copy.into_iter().flat_map(|it| it.headers.clone());
-        // A producer must not be able to forge the origin of a letter.
+        // A producer must not be able to forge the origin of a dead letter.
         let headers = copied
             .filter(|it| !it.0.starts_with(dead_letter::HEADER_PREFIX.as_bytes()))
             .chain(own);

@@ -3,8 +3,9 @@
 //! - [`target`]: checks the topic, and appends to it.
 //! - [`letters`]: builds the batch.
 //!
-//! **Invariant:** a record is finished only after every in-sync replica has its letter, or after
-//! the group has no such topic any more. A retry or a new leader may write a letter twice.
+//! **Invariant:** a record is finished only after every in-sync replica has its dead letter, or
+//! after the group has no such topic any more. A retry or a new leader may write a dead letter
+//! twice.
 
 mod letters;
 mod target;
@@ -25,7 +26,7 @@ use letters::Letters;
 use target::Target;
 pub(crate) use target::create_dead_letter_topic;
 
-/// The most letters in one batch.
+/// The most dead letters in one batch.
 const LETTERS_MAX: usize = 1000;
 
 /// The most batches that a broker builds at once. Each may decompress a batch of 256 MiB.
@@ -34,7 +35,7 @@ pub(super) const BUILDS_MAX: usize = 2;
 /// The pause after a failure.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Why no letter was written.
+/// Why no dead letter was written.
 #[derive(Debug, thiserror::Error)]
 enum LetterError {
     #[error(transparent)]
@@ -45,7 +46,7 @@ enum LetterError {
     NotCreated(String),
     #[error("the topic's partition has no leader that answers")]
     NoLeader,
-    #[error("the topic's leader refused the letters: {0}")]
+    #[error("the topic's leader refused the dead letters: {0}")]
     Refused(ErrorCode),
     #[error(transparent)]
     Append(#[from] AppendError),
@@ -55,7 +56,7 @@ enum LetterError {
     Tiered,
 }
 
-/// Runs until the queue ends.
+/// Runs until the share partition ends.
 pub(super) async fn run(queue: &Queue) -> Result<Infallible, ShareError> {
     let parts = &queue.parts;
     let group = &*queue.key.group;
@@ -104,7 +105,7 @@ pub(super) async fn run(queue: &Queue) -> Result<Infallible, ShareError> {
     }
 }
 
-/// Writes one batch. Returns the number of its letters.
+/// Writes one batch. Returns the number of its dead letters.
 async fn write(
     queue: &Queue,
     image: &MetadataImage,

@@ -1,4 +1,4 @@
-//! The partition that takes the dead letters of a queue.
+//! The partition that takes the dead letters of a share partition.
 //!
 //! **Invariant:** before every write, the topic still takes dead letters, and the ACLs still allow
 //! the owner of the group's configs to read the source and to write there.
@@ -32,7 +32,7 @@ use crate::{
 /// How long the controller or another leader may take.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The room for a letter's own headers. A group id has up to 32 KiB.
+/// The room for a dead letter's own headers. A group id has up to 32 KiB.
 const HEADER_BYTES_MAX: u32 = 64 << 10;
 
 /// See the module's documentation.

@@ -1,7 +1,7 @@
 //! Writes *checkpoints* to the bucket: snapshots of the cluster metadata, from which a restore
 //! starts. They are numbered consecutively, and written with conditional (create-only) puts.
 //!
-//! This also detects a *twin*: a clone of the cluster, started from copies of its log directories,
+//! This also detects a clone of the cluster (`Twin`), started from copies of its log directories,
 //! that writes to the same prefix. Only one of the two can create the next checkpoint. The other
 //! finds an id there that it has not committed, and stops writing to the bucket permanently.
 //!
@@ -81,7 +81,8 @@ impl CheckpointWriter {
         let recent = 2 * IDLE_INTERVALS * config.interval;
         let is_continuous = self.last.is_some_and(|(last, _)| now < last + recent)
             && tier.clock.now_ms() - claim.checkpoint_ms < recent.as_millis() as i64;
-        // After a pause, a twin may be so far ahead that it has deleted our next checkpoint's name.
+        // After a pause, a clone may be so far ahead that it has deleted our next checkpoint's
+        // name.
         if !is_continuous && has_twin_ahead(tier, claim).await? {
             return fence(tier, claim, Phase::Twin).await;
         }
@@ -204,7 +205,7 @@ fn topic_defaults(tier: &Tier, image: &MetadataImage) -> Vec<TopicDefault> {
     defaults.into()
 }
 
-/// Commits that the next checkpoint is ours. Its name may have been free only because a twin that
+/// Commits that the next checkpoint is ours. Its name may have been free only because a clone that
 /// is far ahead has deleted it. A sweep deletes in order, so then the previous checkpoint is gone
 /// too.
 async fn confirm(tier: &Tier, claim: &BucketRecord, written: &Checkpoint) -> Result<(), TierError> {

@@ -2,7 +2,7 @@
 //! partition leaders then download the records, in `catch_up`.
 //!
 //! The restore waits until the original cluster has stopped writing, and then takes its prefix
-//! over. A *rehearsal* is a read-only restore, which does neither.
+//! over. A test restore (`rehearsal`) is a read-only restore, which does neither.
 //!
 //! **Invariant:** a cluster that takes a prefix over creates its owner object first, and chooses
 //! the checkpoint afterwards. So the old cluster either sees the new owner, or has deleted only
@@ -100,7 +100,7 @@ async fn reported_interval(tier: &Tier, name: CheckpointName) -> Result<Duration
     Ok(Duration::from_millis(longest.cast_unsigned()))
 }
 
-/// Chooses the checkpoint, and takes the prefix over unless this is a rehearsal.
+/// Chooses the checkpoint, and takes the prefix over unless this is a test restore.
 pub(super) async fn begin(
     tier: &Tier,
     image: &MetadataImage,

@@ -32,7 +32,7 @@ pub(crate) struct Options {
 
 #[derive(Debug, clap::Subcommand)]
 enum Command {
-    /// Show the duty of brokers, and the progress of a drain or a removal.
+    /// Show the state of brokers, and the progress of a drain or a removal.
     Status {
         #[command(flatten)]
         place: AdminOptions,
@@ -74,7 +74,7 @@ enum Command {
     },
 }
 
-/// The requested change of a broker's duty.
+/// The requested change of a broker's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Verb {
     Cordon,

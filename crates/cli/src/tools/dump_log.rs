@@ -8,7 +8,7 @@
 //! - `share_records`: the records of `__share_group_state`
 //! - `json`: the form in which these records are printed
 //!
-//! The tool reads files and contacts no broker. It reports damage where it finds it, and still
+//! The tool reads files and contacts no broker. It reports corruption where it finds it, and still
 //! prints everything that it can read. As in Kafka's tool, a torn tail, a wrong checksum and
 //! mismatched index entries are findings, not failures. The exit code says only whether the files
 //! could be read to their end.

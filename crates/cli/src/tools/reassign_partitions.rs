@@ -5,7 +5,7 @@
 //! - `progress`: the progress of a plan
 //!
 //! Moves between the log directories of one broker are not supported. A plan may name directories,
-//! as the printed rollback plan does. The tool refuses a plan that needs such a move.
+//! as the printed rollback plan does. The tool refuses a plan that needs such a reassignment.
 
 mod placement;
 mod plan;
@@ -338,7 +338,7 @@ async fn execute(admin: &Admin, options: &Options) -> Result<(), ReassignFailure
         let wanted = wanted.map(|(at, planned)| (at.clone(), planned.replicas.clone()));
         let mut wanted: ByPartition<_> = wanted.collect();
         let mut current = current;
-        // The lists of a topic are replaced, and must keep its running moves.
+        // The lists of a topic are replaced, and must keep its running reassignments.
         let topics = plan.topics();
         for (at, running) in admin.list_reassignments(None).await? {
             if topics.contains(&*at.topic) {

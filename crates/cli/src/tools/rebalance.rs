@@ -178,7 +178,8 @@ async fn carry_out(
 }
 
 /// Cancels reassignments until no partition has moved for [`QUIET`]. A running `--execute` has no
-/// move between two of its steps, and stops only when it finds one of its moves cancelled.
+/// reassignment between two of its steps, and stops only when it finds one of its reassignments
+/// cancelled.
 async fn cancel(admin: &Admin) -> Result<ToolOutcome, RebalanceFailure> {
     let mut topics = BTreeSet::new();
     let mut outcome = ToolOutcome::Done;

@@ -29,22 +29,22 @@ pub(crate) struct Options {
     /// The dead-letter topic.
     #[arg(long)]
     topic: String,
-    /// The topic whose letters go back. Letters of other topics are only counted.
+    /// The topic whose dead letters go back. Dead letters of other topics are only counted.
     #[arg(long, value_name = "TOPIC")]
     source_topic: String,
     /// The consumer group that keeps the progress of this source topic. Default: SOURCE.redrive.
     #[arg(long, value_name = "GROUP")]
     progress_group: Option<String>,
-    /// Send or skip the letters of a deleted topic that had the source topic's name.
+    /// Send or skip the dead letters of a deleted topic that had the source topic's name.
     #[arg(long, value_name = "ACTION", value_parser = ["send", "skip"])]
     if_recreated: Option<String>,
-    /// Stop after this many letters.
+    /// Stop after this many dead letters.
     #[arg(long, value_name = "COUNT")]
     max_messages: Option<NonZeroUsize>,
     /// Only show the preview. This is the default.
     #[arg(long)]
     dry_run: bool,
-    /// Send the letters.
+    /// Send the dead letters.
     #[arg(long, conflicts_with = "dry_run")]
     execute: bool,
 }
@@ -71,7 +71,7 @@ pub(crate) async fn run(options: Options) -> ToolOutcome {
     ToolOutcome::Done
 }
 
-/// A signal ends the run after the next commit, so that no letter is repeated.
+/// A signal ends the run after the next commit, so that no dead letter is repeated.
 async fn execute(admin: &Admin, redrive: &Redrive, preview: &Report) -> ToolOutcome {
     let mut signals = EndSignals::listen();
     let must_stop = AtomicBool::new(false);

@@ -1,5 +1,5 @@
-//! Moves partitions to other brokers (KIP-455). A move continues in the cluster after the call
-//! returns. [`Admin::list_reassignments`] lists the moves in progress.
+//! Moves partitions to other brokers (KIP-455). A reassignment continues in the cluster after the
+//! call returns. [`Admin::list_reassignments`] lists the reassignments in progress.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,11 +26,11 @@ use crate::{TopicPartition, by_topic::by_topic, cluster::Target, error::Error};
 pub enum Reassignment {
     /// Moves the replicas to these brokers, preferred leader first.
     To(Vec<i32>),
-    /// Cancels a move in progress. The partition returns to its original replicas.
+    /// Cancels a reassignment in progress. The partition returns to its original replicas.
     Cancel,
 }
 
-/// A move in progress.
+/// A reassignment in progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OngoingReassignment {
     /// All current replicas, including the ones being added or removed.
@@ -42,7 +42,7 @@ pub struct OngoingReassignment {
 }
 
 impl OngoingReassignment {
-    /// The brokers that have the partition when the move is done, preferred leader first.
+    /// The brokers that have the partition when the reassignment is done, preferred leader first.
     pub fn target(&self) -> Vec<i32> {
         let replicas = self.replicas.iter().copied();
         replicas.filter(|id| !self.removing.contains(id)).collect()
@@ -80,8 +80,8 @@ impl Admin {
         outcomes(reassignments.keys(), answer.await, ToString::to_string)
     }
 
-    /// The moves in progress, of these partitions or of all. Partitions that do not exist are left
-    /// out.
+    /// The reassignments in progress, of these partitions or of all. Partitions that do not exist
+    /// are left out.
     pub async fn list_reassignments(
         &self,
         partitions: Option<&BTreeSet<TopicPartition>>,

@@ -100,7 +100,7 @@ mod tests {
 
     use super::*;
 
-    /// Reads a letter of `t-0` at offset 7, with more headers. `-` stands for null.
+    /// Reads a dead letter of `t-0` at offset 7, with more headers. `-` stands for null.
     fn read(key: &str, value: &str, more: &[(&str, &str)]) -> String {
         let origin = [(TOPIC, "t"), (PARTITION, "0"), (OFFSET, "7"), (GROUP, "g")];
         let headers = [&origin, more].concat();

@@ -1,11 +1,11 @@
 //! Sends dead letters (KIP-1191) back to their source topic, at least once.
 //!
-//! - `scan`: selects the letters; `letter`: reads one
+//! - `scan`: selects the dead letters; `letter`: reads one
 //! - `sender`: produces them, and commits the progress for a consumer group
 //! - `requests`, `report`: the calls to brokers, and the result
 //!
-//! **Invariant:** records go only to the topic that the caller names. Headers select letters, and
-//! never choose a topic. Nothing is deleted, and no topic is created.
+//! **Invariant:** records go only to the topic that the caller names. Headers select dead letters,
+//! and never choose a topic. Nothing is deleted, and no topic is created.
 
 mod letter;
 mod report;
@@ -22,7 +22,7 @@ use self::{
 };
 use crate::{Admin, admin::offsets::OffsetSpec};
 
-/// A redrive of the letters of one source topic.
+/// A redrive of the dead letters of one source topic.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Redrive {
@@ -32,15 +32,15 @@ pub struct Redrive {
     pub source_topic: String,
     /// The consumer group that keeps the progress of this pair of topics. The caller needs Read.
     pub group: String,
-    /// Applies to letters of a deleted topic that had the name of the source topic.
+    /// Applies to dead letters of a deleted topic that had the name of the source topic.
     pub recreated: Recreated,
-    /// The most letters that one run sends or skips.
+    /// The most dead letters that one run sends or skips.
     pub letters_max: usize,
-    /// The limit for a decompressed batch of letters.
+    /// The limit for a decompressed batch of dead letters.
     pub batch_bytes_max: u64,
 }
 
-/// The treatment of letters whose source topic has another id now.
+/// The treatment of dead letters whose source topic has another id now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Recreated {
@@ -65,7 +65,7 @@ impl Redrive {
         }
     }
 
-    /// Examines the letters after the group's offsets, until `must_stop`. Changes nothing.
+    /// Examines the dead letters after the group's offsets, until `must_stop`. Changes nothing.
     pub async fn preview(
         &self,
         admin: &Admin,
@@ -76,7 +76,7 @@ impl Redrive {
         Ok(report)
     }
 
-    /// Sends the letters of a preview that no run has sent yet. The report is valid after an
+    /// Sends the dead letters of a preview that no run has sent yet. The report is valid after an
     /// error too.
     ///
     /// After `must_stop`, the next run repeats nothing. After a cancellation it may repeat a batch.

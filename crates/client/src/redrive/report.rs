@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt};
 
 use crate::{Error, TopicPartition, Uuid, parse_uuid, uuid_text};
 
-/// The letters that a redrive has sent and skipped, or that it would.
+/// The dead letters that a redrive has sent and skipped, or that it would.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Report {
@@ -12,11 +12,11 @@ pub struct Report {
     pub sent: usize,
     /// The records that are passed over. They stay in the dead-letter topic.
     pub skipped: Vec<Skipped>,
-    /// The number of letters of each other source topic, for at most 100 topics.
+    /// The number of dead letters of each other source topic, for at most 100 topics.
     pub other_topics: BTreeMap<String, usize>,
-    /// Whether a limit or the caller ended the run before the last letter.
+    /// Whether a limit or the caller ended the run before the last dead letter.
     pub has_more: bool,
-    /// The letters that were examined.
+    /// The dead letters that were examined.
     pub extent: Extent,
 }
 
@@ -38,13 +38,13 @@ pub struct Skipped {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SkipReason {
-    /// The letter has only the origin of its record.
+    /// The dead letter has only the origin of its record.
     #[error("no copy of the record")]
     NoCopy,
     /// The record has no valid origin, or is transactional.
     #[error("not a dead letter")]
     NotALetter,
-    /// An earlier letter of this run has the same source record.
+    /// An earlier dead letter of this run has the same source record.
     #[error("duplicate")]
     Duplicate,
     /// The source topic has another id now.
@@ -52,7 +52,7 @@ pub enum SkipReason {
     Recreated,
 }
 
-/// Limits an execution to the topics and letters of its preview.
+/// Limits an execution to the topics and dead letters of its preview.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Extent {
     /// Of the dead-letter topic, and of the source topic.
@@ -86,7 +86,8 @@ impl fmt::Display for Extent {
     }
 }
 
-/// Why a redrive has stopped. The next run continues at the first letter that is not committed.
+/// Why a redrive has stopped. The next run continues at the first dead letter that is not
+/// committed.
 #[derive(Debug, Clone, thiserror::Error)]
 #[non_exhaustive]
 pub enum RedriveError {
@@ -96,25 +97,25 @@ pub enum RedriveError {
     /// The offsets of the group cannot be read or committed.
     #[error("the consumer group {0} cannot keep the progress: {1}")]
     Progress(String, Error),
-    /// The source topic did not take the letter at this offset.
-    #[error("the letter at offset {1} of {0} was not sent: {2}")]
+    /// The source topic did not take the dead letter at this offset.
+    #[error("the dead letter at offset {1} of {0} was not sent: {2}")]
     NotSent(TopicPartition, i64, Error),
-    /// No letter can come from that topic.
+    /// No dead letter can come from that topic.
     #[error("the source topic is internal, or is the dead-letter topic itself")]
     InvalidSource,
     /// The caller must choose a [`Recreated`](super::Recreated).
     #[error(
-        "{0} was re-created or restored; choose whether to send or skip the letters of the \
-         deleted topic"
+        "{0} was re-created or restored; choose whether to send or skip the dead letters of \
+         the deleted topic"
     )]
     Recreated(String),
     /// A topic has another id than in the preview.
     #[error("a topic was re-created after the preview")]
     Outdated,
-    /// The dead-letter topic was truncated, so the group's offset would skip new letters.
+    /// The dead-letter topic was truncated, so the group's offset would skip new dead letters.
     #[error("the offset of the group {0} is beyond the end of {1}; reset it")]
     BeyondEnd(String, TopicPartition),
-    /// The group's offsets have passed letters of this source topic without sending them.
+    /// The group's offsets have passed dead letters of this source topic without sending them.
     #[error("the group {0} keeps the progress of another source topic")]
     GroupInUse(String),
     /// Somebody else has committed an offset of the group.

@@ -1,5 +1,5 @@
-//! One pass over the dead-letter topic. A preview and an execution select the same letters; only
-//! the execution has a sender.
+//! One pass over the dead-letter topic. A preview and an execution select the same dead letters;
+//! only the execution has a sender.
 
 use std::{
     collections::HashSet,
@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{Admin, Error, cluster::image::Topic};
 
-/// The most letters between two commits, and so the most that a killed run repeats.
+/// The most dead letters between two commits, and so the most that a killed run repeats.
 const LETTERS_MAX: usize = 500;
 
 /// Headers can name any number of topics.
@@ -31,8 +31,8 @@ pub(super) struct Scan<'a> {
     pub(super) source: &'a Topic,
     pub(super) must_stop: &'a (dyn Fn() -> bool + Sync),
     pub(super) report: &'a mut Report,
-    /// The source partition, offset and content hash of each selected letter. The offset alone is
-    /// ambiguous after a truncation, and in a re-created topic.
+    /// The source partition, offset and content hash of each selected dead letter. The offset alone
+    /// is ambiguous after a truncation, and in a re-created topic.
     pub(super) seen: HashSet<(i32, i64, u64)>,
 }
 
@@ -92,7 +92,7 @@ impl Scan<'_> {
             if !self.continues(at) {
                 return self.send(&selected, at).await;
             }
-            // Brokers write no transactional letters, and such a record may be aborted.
+            // Brokers write no transactional dead letters, and such a record may be aborted.
             let letter = Letter::read(&record).filter(|_| !header.attributes.is_transactional());
             selected.extend(self.select(at.partition, &record, letter)?);
             if LETTERS_MAX <= selected.len() {
@@ -115,7 +115,7 @@ impl Scan<'_> {
         Ok(())
     }
 
-    /// Returns the letter if it goes back. Otherwise notes it in the report.
+    /// Returns the dead letter if it goes back. Otherwise notes it in the report.
     fn select<'r>(
         &mut self,
         partition: i32,

@@ -1,6 +1,6 @@
-//! Sends the letters of one partition to the source topic, and commits the progress.
+//! Sends the dead letters of one partition to the source topic, and commits the progress.
 //!
-//! **Invariant:** an offset is committed only after the source topic has all selected letters
+//! **Invariant:** an offset is committed only after the source topic has all selected dead letters
 //! below it. Each commit carries the id of its run, so an older run notices a newer one and stops.
 
 use odradek_protocol::{
@@ -18,7 +18,7 @@ use crate::{
 /// A larger batch is compressed at the first attempt, because it could exceed the request limit.
 const PLAIN_BYTES_MAX: usize = 1 << 20;
 
-/// A letter that goes back.
+/// A dead letter that goes back.
 pub(super) struct Selected<'a> {
     /// In the dead-letter topic.
     pub(super) offset: i64,
@@ -65,7 +65,7 @@ impl<'a> Sender<'a> {
         Ok(sender)
     }
 
-    /// Sends the letters in order, and counts them in `sent`.
+    /// Sends the dead letters in order, and counts them in `sent`.
     pub(super) async fn send(
         &mut self,
         letters: &[Selected<'_>],

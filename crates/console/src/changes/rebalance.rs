@@ -1,7 +1,7 @@
 //! Begins all moves of a rebalance under a throttle, and removes the throttle when they end.
 //!
-//! **Invariant:** only the moves of the preview begin, and only if their partitions are unchanged
-//! and still fit the disks.
+//! **Invariant:** only the reassignments of the preview begin, and only if their partitions are
+//! unchanged and still fit the disks.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,7 +27,7 @@ use crate::{
 
 const THROTTLE_DEFAULT_MB: u32 = 50;
 
-/// The moves travel in the form, and begin at once. The tool paces larger plans.
+/// The reassignments travel in the form, and begin at once. The tool paces larger plans.
 const MOVES_MAX: usize = 1000;
 
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
@@ -96,7 +96,7 @@ pub(super) async fn rebalance<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Prob
     })
 }
 
-/// The moves of the preview, if all are still possible.
+/// The reassignments of the preview, if all are still possible.
 fn unpin<'a>(cluster: &'a Cluster, pinned: &str) -> Option<Vec<Move<'a>>> {
     let pins: Vec<Pin> = serde_json::from_str(pinned).ok()?;
     let known: BTreeMap<_, _> = cluster
@@ -179,7 +179,7 @@ impl Run {
             .await;
         if self.rate.is_some() {
             let brokers = self.from.values().chain(self.to.values()).flatten();
-            // The rates and the lists of replicas also limit the moves of others.
+            // The rates and the lists of replicas also limit the reassignments of others.
             let others = self.admin.list_reassignments(None).await?;
             if others.is_empty() {
                 throttle::clear_brokers(&self.admin, &brokers.copied().collect()).await?;

@@ -1,7 +1,7 @@
 //! Sends dead letters back to their source topic.
 //!
-//! **Invariant:** a confirmation sends only letters of its preview, and a repeated one sends none
-//! of them again.
+//! **Invariant:** a confirmation sends only dead letters of its preview, and a repeated one sends
+//! none of them again.
 
 use std::time::Duration;
 
@@ -43,7 +43,7 @@ pub(super) fn fields() -> Vec<Field> {
     vec![
         Field::line("source", "Source topic")
             .required()
-            .hint("Only the letters of this topic go back. See their header __dlq.errors.topic."),
+            .hint("Only dead letters of this topic go back. See the header __dlq.errors.topic."),
         Field::line("progress", "Progress group")
             .hint("This consumer group remembers what was sent. Default: SOURCE.redrive."),
         Field::choice(
@@ -51,8 +51,8 @@ pub(super) fn fields() -> Vec<Field> {
             "If the source topic was re-created",
             [
                 ("stop", "Stop"),
-                ("send", "Send its old letters"),
-                ("skip", "Skip its old letters"),
+                ("send", "Send its old dead letters"),
+                ("skip", "Skip its old dead letters"),
             ],
         ),
     ]
@@ -155,12 +155,12 @@ fn effects(redrive: &Redrive, report: &Report) -> Vec<String> {
         format!("{sent} to send, {skipped} to skip."),
         "Every group that reads the source topic gets the records again.".to_owned(),
         format!(
-            "The letters stay here. The group “{}” keeps the progress.",
+            "The dead letters stay here. The group “{}” keeps the progress.",
             redrive.group
         ),
     ];
     if report.has_more {
-        effects.push("More letters follow. Redrive again, or use the command for all.".to_owned());
+        effects.push("More dead letters follow. Redrive again, or use the CLI for all.".to_owned());
     }
     for (topic, letters) in &report.other_topics {
         effects.push(format!(

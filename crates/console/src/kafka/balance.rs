@@ -15,7 +15,7 @@ pub(crate) const GOALS: [(&str, Option<By>); 4] = [
     ("count", None),
 ];
 
-/// The moves, and the brokers that stay overloaded.
+/// The reassignments, and the brokers that stay overloaded.
 pub(crate) fn plan(
     cluster: &Cluster,
     by: Option<By>,

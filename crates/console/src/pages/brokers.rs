@@ -1,4 +1,4 @@
-//! The brokers: their duty, disk and recovery, and whether each may restart now.
+//! The brokers: their state, disk and recovery, and whether each may restart now.
 
 use futures_util::future::{OptionFuture, join_all};
 use odradek_admin_api::broker::BrokerStatus;

@@ -39,8 +39,8 @@ pub fn review_duties(
     each.collect()
 }
 
-/// If `changes` cancel the removal of a broker, cancels the moves away from that broker. The caller
-/// commits the returned records after `changes`.
+/// If `changes` cancel the removal of a broker, cancels the reassignments away from that broker.
+/// The caller commits the returned records after `changes`.
 pub fn call_off_removals(
     image: &MetadataImage,
     changes: &[Record],
@@ -80,7 +80,7 @@ pub fn call_off_removals(
     decided.into_iter().flatten().flatten().collect()
 }
 
-/// The broker whose duty this record may change.
+/// The broker whose state this record may change.
 fn concerned(record: &Record) -> Option<BrokerId> {
     let Record::Config(ConfigRecord {
         resource_type,

@@ -106,7 +106,7 @@ fn a_broker_that_stays_after_all_keeps_what_was_on_its_way() {
     assert_eq!(cluster.state(0).0, Some(2), "it leads nothing any more");
     cluster.commit(removal::carry_on(&cluster.image, &VOTERS, None, RULES));
     assert!(cluster.partition(0).moving.is_some());
-    // A move to the leaving broker is refused.
+    // A reassignment to the leaving broker is refused.
     cluster.reassign(1, Some(&[2, 1])).unwrap_err();
     set(&mut cluster, 1, LEAVING, None).unwrap();
     assert_eq!(cluster.partition(0).moving, None);

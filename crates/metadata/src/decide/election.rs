@@ -11,7 +11,7 @@
 //!   [`alter_partition`](super::alter_partition) raises the epochs in two more cases.
 //! - A drained broker leads a partition only if no other in-sync replica can.
 //! - `leader.racks` chooses among the other in-sync replicas when a new leader is needed.
-//! - A move to other brokers ends when all new replicas are in sync, and at least
+//! - A reassignment to other brokers ends when all new replicas are in sync, and at least
 //!   `min.insync.replicas` of the target replicas are in sync.
 //!
 //! The callers choose which partitions to check, and when.
@@ -269,8 +269,8 @@ fn after_event(
     }
 }
 
-/// Completes the move of a partition, if possible. Only the target replicas remain. Returns whether
-/// a move has ended.
+/// Completes the reassignment of a partition, if possible. Only the target replicas remain. Returns
+/// whether a reassignment has ended.
 fn arrive(
     partition: &mut PartitionImage,
     brokers: &Brokers<'_>,

@@ -1,5 +1,5 @@
-//! Updates partitions when `min.insync.replicas`, `unclean.leader.election.enable` or the duty of a
-//! broker changes. The updates are in the same entry of the metadata log as the new value.
+//! Updates partitions when `min.insync.replicas`, `unclean.leader.election.enable` or the state of
+//! a broker changes. The updates are in the same entry of the metadata log as the new value.
 //!
 //! With a lower minimum, a leader may commit records that its eligible leader replicas (ELR) lack.
 //! So the ELR is cleared when the new minimum takes effect, unless too few replicas are still in

@@ -177,7 +177,8 @@ impl Observer {
         if let ClusterEvent::Join(_, replica) = step
             && partition.isr.contains(&BrokerId(replica))
         {
-            // The leader added the replica because it had caught up. This may have ended a move.
+            // The leader added the replica because it had caught up. This may have ended a
+            // reassignment.
             self.complete.insert(BrokerId(replica));
         }
         self.check_epochs(partition);

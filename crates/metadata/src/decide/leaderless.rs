@@ -135,8 +135,9 @@ fn choose(
         Unclean::BySetting if compares && comparison.expects_report() => return None,
         Unclean::BySetting | Unclean::ByPerson => {}
     }
-    // A person chooses the leader with a reassignment that only changes the order. Such a move
-    // cannot complete without a leader. Other moves, and cancelled ones, choose nobody.
+    // A person chooses the leader with a reassignment that only changes the order. Such a
+    // reassignment cannot complete without a leader. Other reassignments, and cancelled ones,
+    // choose nobody.
     let moving = partition.moving.as_deref();
     let settled = moving.map_or(&partition.replicas, |moving| &moving.from);
     let reordered = moving.filter(|moving| {
@@ -146,7 +147,7 @@ fn choose(
             && moving.to.iter().all(|id| settled.contains(id))
     });
     let chosen = reordered.and_then(|moving| moving.to.iter().copied().find(is_active));
-    // Without a report, skip the replicas that a move is adding: they may be almost empty.
+    // Without a report, skip the replicas that a reassignment is adding: they may be almost empty.
     let anyone = || {
         let targets = moving.iter().flat_map(|moving| &moving.to);
         let mut in_order = targets.chain(settled).copied();

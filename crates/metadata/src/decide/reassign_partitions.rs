@@ -1,9 +1,10 @@
 //! AlterPartitionReassignments: moves partitions to other brokers, and changes their number of
 //! replicas (KIP-455).
 //!
-//! The controller does not drive a move. It adds the new replicas, and they catch up like all
-//! followers. When the last one joins the in-sync set, the old ones are removed (`election`). So a
-//! move continues under a new controller. Cancelling a move starts a move back to the old replicas.
+//! The controller does not drive a reassignment. It adds the new replicas, and they catch up like
+//! all followers. When the last one joins the in-sync set, the old ones are removed (`election`).
+//! So a reassignment continues under a new controller. Cancelling a reassignment starts a
+//! reassignment back to the old replicas.
 
 use odradek_protocol::{BrokerId, ErrorCode};
 
@@ -24,7 +25,7 @@ pub struct Reassignment {
     pub topic: String,
     /// The partition's number.
     pub partition: i32,
-    /// The new replicas, preferred leader first; `None` to cancel a move.
+    /// The new replicas, preferred leader first; `None` to cancel a reassignment.
     pub replicas: Option<Vec<BrokerId>>,
 }
 
@@ -85,9 +86,9 @@ fn reassign(
     Ok(next.map(|next| partition_record(topic.id, index, &next).into()))
 }
 
-/// The partition with its old and its new replicas. Replicas that an earlier move has added are
-/// removed. If such a replica may have records that no other replica has, it stays until this move
-/// ends.
+/// The partition with its old and its new replicas. Replicas that an earlier reassignment has added
+/// are removed. If such a replica may have records that no other replica has, it stays until this
+/// reassignment ends.
 pub(super) fn on_the_way(
     present: &PartitionImage,
     from: &[BrokerId],

@@ -1,8 +1,8 @@
 //! The steps of the removal of a broker: its replicas move to other brokers, and when the broker
 //! has stopped, it is removed from the metadata.
 //!
-//! The next step follows from the metadata: the duty of the broker, the places of its replicas, and
-//! whether it runs. So each new controller can continue a removal.
+//! The next step follows from the metadata: the state of the broker, the places of its replicas,
+//! and whether it runs. So each new controller can continue a removal.
 //!
 //! This module does not remove the broker's vote in the metadata quorum. That happens between the
 //! two steps.
@@ -28,8 +28,8 @@ use crate::{
     records::Record,
 };
 
-/// The most partitions that move away from leaving brokers at the same time. With more, each move
-/// would take longer, and the removal would not end sooner.
+/// The most partitions that move away from leaving brokers at the same time. With more, each
+/// reassignment would take longer, and the removal would not end sooner.
 const MOVES_MAX: usize = 64;
 
 /// The next steps for all leaving brokers. `members` belong to the metadata quorum, with or without
@@ -71,7 +71,8 @@ pub fn lacks_space(image: &MetadataImage, survey: &Survey) -> bool {
     !can_move(Some(survey)) && can_move(None)
 }
 
-/// The room of each broker after the running moves. A broker that has not reported has none.
+/// The room of each broker after the running reassignments. A broker that has not reported has
+/// none.
 fn space(image: &MetadataImage, survey: &Survey) -> Space {
     let assigned = image.topics.iter().flat_map(|topic| {
         (0..)
@@ -90,7 +91,7 @@ fn space(image: &MetadataImage, survey: &Survey) -> Space {
     Space::new(image.brokers.keys().map(disk))
 }
 
-/// The moves that may start now, for replicas on leaving brokers.
+/// The reassignments that may start now, for replicas on leaving brokers.
 fn next_moves(
     image: &MetadataImage,
     leaving: &[BrokerId],
@@ -128,7 +129,7 @@ fn next_moves(
     moves.take(room).collect()
 }
 
-/// The moves of one topic, at most `moves_max`.
+/// The reassignments of one topic, at most `moves_max`.
 fn moves_of(
     topic: &TopicImage,
     racks: LeaderRacks<'_>,

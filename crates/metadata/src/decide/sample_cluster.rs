@@ -146,7 +146,7 @@ impl Cluster {
         self.commit(records.expect("the broker is registered"));
     }
 
-    /// Reassigns a partition to these brokers. `None` cancels its move.
+    /// Reassigns a partition to these brokers. `None` cancels its reassignment.
     pub(crate) fn reassign(
         &mut self,
         partition: i32,

@@ -258,8 +258,8 @@ pub struct PartitionImage {
     pub log_start: LogStart,
 }
 
-/// A move of a partition to other brokers (KIP-455). During the move, `replicas` has both the old
-/// and the new replicas.
+/// A reassignment of a partition to other brokers (KIP-455). During the reassignment, `replicas`
+/// has both the old and the new replicas.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Move {
     /// The replicas before, preferred leader first.
@@ -296,7 +296,8 @@ impl PartitionImage {
         moving.map_or(&self.replicas, |moving| &moving.to)
     }
 
-    /// The replication factor. During a move, it is the number of replicas before the move.
+    /// The replication factor. During a reassignment, it is the number of replicas before the
+    /// reassignment.
     pub fn replication_factor(&self) -> usize {
         let moving = self.moving.as_deref();
         moving.map_or(&self.replicas, |moving| &moving.from).len()

@@ -44,9 +44,9 @@ pub struct Partition {
     pub topic: Arc<str>,
     /// The partition's number.
     pub index: i32,
-    /// Its brokers, preferred leader first. During a move, these are the target brokers.
+    /// Its brokers, preferred leader first. During a reassignment, these are the target brokers.
     pub replicas: Vec<i32>,
-    /// The original brokers, during a move.
+    /// The original brokers, during a reassignment.
     pub moving_from: Option<Vec<i32>>,
     /// Whether a plan by load may change it.
     pub is_movable: bool,
@@ -82,7 +82,8 @@ impl Traffic {
     }
 }
 
-/// The load of a broker when the running moves are complete, and the preferred replicas lead.
+/// The load of a broker when the running reassignments are complete, and the preferred replicas
+/// lead.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Usage {
     /// Leaders are included.
@@ -113,7 +114,7 @@ impl Partition {
         LeaderRacks::of(self.leader_racks.as_ref())
     }
 
-    /// Its move to these brokers.
+    /// Its reassignment to these brokers.
     pub fn move_to(&self, to: Vec<i32>) -> Move<'_> {
         Move {
             topic: &self.topic,
@@ -131,7 +132,7 @@ impl Cluster {
         Space::new(self.brokers.iter().filter_map(|it| Some((it.id, it.disk?))))
     }
 
-    /// The moves in progress.
+    /// The reassignments in progress.
     pub fn under_way(&self) -> Vec<Move<'_>> {
         let moving = self.partitions.iter().filter_map(|it| {
             Some(Move {

@@ -1,9 +1,10 @@
-//! Plans the moves that balance disk use and traffic (docs/design/replication.md#balance-by-load).
+//! Plans the reassignments that balance disk use and traffic
+//! (docs/design/replication.md#balance-by-load).
 //!
 //! - `cluster`: the input, and each broker before and after a plan
 //! - `figures`: decides whether enough was measured
 //! - `layout`: the load of each broker, while a plan is being made
-//! - `search`: chooses the moves
+//! - `search`: chooses the reassignments
 //!
 //! A broker's *share* of the data follows the size of its disk, and its share of the traffic
 //! follows its weight.
@@ -11,7 +12,7 @@
 //! **Invariants:**
 //! - Only open brokers give and take. No partition's spread over racks gets worse.
 //! - No replica and no leadership enters or leaves a rack of its topic's `leader.racks`.
-//! - The moves fit the disks in any order ([`space`](crate::space)).
+//! - The reassignments fit the disks in any order ([`space`](crate::space)).
 //! - A plan is empty unless it clearly relieves a broker that is above the tolerance.
 //! - After a plan is carried out, the next plan is empty, unless it needs the freed disk space.
 
@@ -46,7 +47,8 @@ pub struct Options {
     pub leaders_only: bool,
     /// How far a broker may be above its share. 0 counts as 1.
     pub tolerance_percent: u32,
-    /// No move fills a disk further than this, or than [`PERCENT_MAX`](crate::space::PERCENT_MAX).
+    /// No reassignment fills a disk further than this, or than
+    /// [`PERCENT_MAX`](crate::space::PERCENT_MAX).
     pub disk_percent_max: u32,
     /// The smallest share of data. So nothing moves in a cluster that is nearly empty.
     pub bytes_min: u64,
@@ -67,7 +69,8 @@ impl Default for Options {
     }
 }
 
-/// Returns the moves, sorted by topic and partition. The order of the input does not matter.
+/// Returns the reassignments, sorted by topic and partition. The order of the input does not
+/// matter.
 pub fn plan(cluster: &Cluster, options: Options) -> Result<Vec<Move<'_>>, Unmeasured> {
     let mut layout = layout::Layout::new(cluster, options)?;
     search::balance(&mut layout, options);

@@ -1,4 +1,4 @@
-//! Plans the moves of partitions that empty a broker, change the replication factor of a topic, or
+//! Plans the reassignments that empty a broker, change the replication factor of a topic, or
 //! balance the cluster.
 //!
 //! - `spread`: the replicas and leaders of each broker, while a plan is being made
@@ -54,7 +54,7 @@ pub struct Partition<'a> {
     pub topic: &'a str,
     /// The partition's number.
     pub index: i32,
-    /// Its brokers, preferred leader first. During a move, these are the target brokers.
+    /// Its brokers, preferred leader first. During a reassignment, these are the target brokers.
     pub replicas: Vec<i32>,
     /// The size of one replica, 0 if unknown.
     pub bytes: u64,
@@ -131,7 +131,8 @@ impl NoRoom {
     }
 }
 
-/// Returns the moves, sorted by topic and partition. The order of the input does not matter.
+/// Returns the reassignments, sorted by topic and partition. The order of the input does not
+/// matter.
 pub fn plan<'a>(
     hosts: &[Host],
     partitions: &[Partition<'a>],

@@ -139,7 +139,7 @@ fn a_partition_without_enough_brokers_is_named() {
     assert!(plan(&[], &partitions, Goal::Even).is_err());
 }
 
-/// Topics that the controller has placed need no moves.
+/// Topics that the controller has placed need no reassignments.
 #[test]
 fn new_topics_are_even_from_the_start() {
     for (brokers, count, replication_factor) in [(3, 12, 3), (4, 6, 2), (5, 1, 3), (6, 50, 3)] {

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 
 use super::Move;
 
-/// Removes from `left` the moves that may begin now, and returns them in order. No broker copies
-/// more than `most` partitions at a time (0 counts as 1). `receiving` names a broker once for each
-/// partition that it is already copying. A move that copies nothing always begins.
+/// Removes from `left` the reassignments that may begin now, and returns them in order. No broker
+/// copies more than `most` partitions at a time (0 counts as 1). `receiving` names a broker once
+/// for each partition that it is already copying. A reassignment that copies nothing always begins.
 pub fn take_next<'a>(
     left: &mut Vec<Move<'a>>,
     receiving: impl IntoIterator<Item = i32>,

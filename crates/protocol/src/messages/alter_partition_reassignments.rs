@@ -8,7 +8,7 @@ message! {
     pub struct AlterPartitionReassignmentsRequest for AlterPartitionReassignments,
         versions 0..=1, flexible 0..
     {
-        /// How long to wait until the moves have begun, in milliseconds.
+        /// How long to wait until the reassignments have begun, in milliseconds.
         pub timeout_ms: i32 = 60_000;
         /// Whether a partition may get more or fewer replicas (KIP-860).
         pub allow_replication_factor_change: bool = true, in 1..;
@@ -28,7 +28,7 @@ message! {
     pub struct ReassignablePartition {
         /// The partition.
         pub partition_index: i32;
-        /// The brokers, preferred leader first, or null to cancel a move in progress.
+        /// The brokers, preferred leader first, or null to cancel a reassignment in progress.
         pub replicas: Option<Vec<i32>>;
     }
 
@@ -60,7 +60,7 @@ message! {
     pub struct ReassignablePartitionResponse {
         /// The partition.
         pub partition_index: i32;
-        /// Whether its move was started or cancelled.
+        /// Whether its reassignment was started or cancelled.
         pub error_code: ErrorCode;
         /// The error message, or null.
         pub error_message: Option<String>;

@@ -14,8 +14,8 @@ use crate::primitives::Nullable;
 pub const RAISE_START: i8 = 0;
 /// Adds or replaces objects, as `upload` says.
 pub const UPLOAD: i8 = 1;
-/// From now on replicas may drop uploaded records. Without a history, it also raises the log start
-/// to `offset`.
+/// From now on replicas may drop uploaded records. Without remote segments, it also raises the log
+/// start to `offset`.
 pub const ENABLE: i8 = 2;
 /// From now on replicas keep their records. Also raises the log start to `offset`.
 pub const DISABLE: i8 = 3;

@@ -412,7 +412,7 @@ impl RecordBatch {
     ///
     /// # Errors
     /// Any [`BatchError`]. The checksum is checked only if the header is invalid. It then
-    /// distinguishes damage in transit, which is worth a retry, from a batch that was built
+    /// distinguishes corruption in transit, which is worth a retry, from a batch that was built
     /// wrongly.
     pub fn parse(bytes: &Bytes) -> Result<Self, BatchError> {
         let header = BatchHeader::parse(bytes).map_err(|error| damage(bytes).unwrap_or(error))?;

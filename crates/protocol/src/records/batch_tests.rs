@@ -15,7 +15,7 @@ fn batch() -> RecordBatch {
 
 const CRC_AT: usize = 17;
 
-/// The bytes of `batch()` with some of them replaced. Simulates damage in transit.
+/// The bytes of `batch()` with some of them replaced. Simulates corruption in transit.
 fn bytes_with(at: usize, replacement: &[u8]) -> Bytes {
     let mut bytes = batch().to_bytes().to_vec();
     bytes[at..at + replacement.len()].copy_from_slice(replacement);

@@ -43,7 +43,7 @@ pub struct Following {
 pub struct LeaderOffsets {
     /// The leader's high watermark.
     pub high_watermark: i64,
-    /// The leader's local start.
+    /// The leader's local log start offset.
     pub log_start: i64,
 }
 
@@ -186,7 +186,7 @@ impl ReplicaState {
                 return Err(Unusable::EpochOver);
             }
         };
-        // The response itself may have shown the damage.
+        // The response itself may have shown the corruption.
         if self.health.is_suspect() {
             self.cannot_append();
             return Err(Unusable::Suspect);
@@ -270,7 +270,7 @@ impl ReplicaState {
                 }
                 return Err(Unusable::Error(code));
             }
-            // Until this broker knows of the history, its log would not keep the state.
+            // Until this broker knows of the remote segments, its log would not keep the state.
             ErrorCode::OffsetMovedToTieredStorage
                 if self.in_bucket.history_start().is_some_and(|it| it < start) =>
             {

@@ -98,7 +98,7 @@ impl ReplicaState {
         let local = self
             .missing_start(log)
             .map_or_else(|| log.local_start(), |it| it.start);
-        // Evictions move the local start of a log with a history.
+        // Evictions move the local log start offset of a log with remote segments.
         self.permit_log_start(self.in_bucket.history_start().unwrap_or(local))
     }
 }

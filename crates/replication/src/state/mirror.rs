@@ -94,8 +94,8 @@ impl ReplicaState {
             .then(|| self.permit(Cut::RestartAt(offset)))
     }
 
-    /// Makes the log blank, if the source has deleted all its records and the next ones. A history
-    /// in the bucket cannot continue after a gap.
+    /// Makes the log blank, if the source has deleted all its records and the next ones. Remote
+    /// segments cannot continue after a gap.
     pub fn permit_emptying(
         &self,
         epoch: LeaderEpoch,

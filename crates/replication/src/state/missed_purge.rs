@@ -2,7 +2,7 @@
 //!
 //! **Invariant:** it drops its records only after its broker has read their offsets intact from the
 //! leader. It may have the last sound copy of a batch, and that read lets the leader notice and
-//! repair its damage.
+//! repair its corruption.
 
 use odradek_protocol::LeaderEpoch;
 

@@ -175,7 +175,7 @@ pub enum Effect {
     Resign,
     /// Report the log to the controller, because the leader demands a truncation at this offset.
     Dispute(i64),
-    /// Look for damage at this offset.
+    /// Look for corruption at this offset.
     Examine(i64),
     /// Patch the records at this offset, or find an [intact](ReplicaState::found_intact) copy.
     Repair(i64),
@@ -429,7 +429,7 @@ impl ReplicaState {
         self.high_watermark
     }
 
-    /// The known damage.
+    /// The known corruption.
     pub const fn health(&self) -> LogHealth {
         self.health
     }

@@ -12,7 +12,8 @@
 //! - A log start never passes the high watermark.
 //! - Only the leader applies retention. A follower's own clock and configuration expire no record.
 //! - While the pointer rules the log start, a segment goes only below the committed start, or if
-//!   this broker has just seen its committed objects. A leader's local start proves neither.
+//!   this broker has just seen its committed objects. A leader's local log start offset proves
+//!   neither.
 
 use std::ops::Range;
 
@@ -117,7 +118,7 @@ impl RetentionPermit {
 /// is none.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Eviction {
-    /// The broker has just seen the objects from its local start up to this offset.
+    /// The broker has just seen the objects from its local log start offset up to this offset.
     pub seen_end: i64,
     /// Then the local retention does not count.
     pub is_disk_full: bool,

@@ -1,4 +1,4 @@
-//! Chooses the remedy for damage that no patch has repaired.
+//! Chooses the remedy for corruption that no patch has repaired.
 //!
 //! The broker reads the other members of the ISR one after the other, the leader first. Any event
 //! may happen between two reads.
@@ -13,7 +13,7 @@ use odradek_protocol::BrokerId;
 use super::{Effect, ReplicaState};
 use crate::log::LogFacts;
 
-/// One round of reads, for the damage at one offset.
+/// One round of reads, for the corruption at one offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Survey {
     first: i64,
@@ -39,7 +39,7 @@ pub enum Surveyed {
 /// The result of a survey.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Remedy {
-    /// The replica resigns, drops its records from the damage on, and copies them again.
+    /// The replica resigns, drops its records from the corruption on, and copies them again.
     Replace,
     /// Something else is under way. A later survey looks again.
     Wait,
@@ -48,8 +48,8 @@ pub enum Remedy {
 }
 
 impl ReplicaState {
-    /// A reader has met damage at `offset`. That causes no second resignation if the first one has
-    /// not helped.
+    /// A reader has met corruption at `offset`. That causes no second resignation if the first one
+    /// has not helped.
     pub fn reader_found_damage(&mut self, offset: i64, log: &impl LogFacts) {
         if self.stays_in_sync {
             self.effects.push(Effect::Repair(offset));
@@ -58,7 +58,7 @@ impl ReplicaState {
         }
     }
 
-    /// No damage is left.
+    /// No corruption is left.
     pub const fn repair_ended(&mut self) {
         self.stays_in_sync = false;
     }
@@ -96,7 +96,7 @@ impl ReplicaState {
                 self.found_intact(broker, first..end);
                 return ControlFlow::Break(Remedy::Replace);
             }
-            // The leader has noticed its own damage now, and hands over.
+            // The leader has noticed its own corruption now, and hands over.
             Surveyed::Intact(_) if marked.is_some() => return ControlFlow::Break(Remedy::Wait),
             Surveyed::Intact(_) => return ControlFlow::Break(Remedy::Keep),
             Surveyed::Damaged => survey.is_leader_damaged |= is_leader,

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use super::{server::ClientAuth, *};
 
-/// A certificate authority, and the folder for the certificates that it issues.
+/// A CA, and the folder for the certificates that it issues.
 struct Authority {
     certificate: rcgen::Certificate,
     issuer: Issuer<'static, KeyPair>,
@@ -149,7 +149,7 @@ fn certificates_that_are_not_good_are_refused_on_both_sides() {
             "not valid yet",
             authority.pem("localhost.new", (2090, 2091)),
         ),
-        // The issuer has the name of the trusted authority, but another key.
+        // The issuer has the name of the trusted CA, but another key.
         ("BadSignature", stranger.pem("localhost", NOW)),
     ];
     for (reason, path) in &bad {

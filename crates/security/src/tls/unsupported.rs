@@ -17,7 +17,7 @@ use x509_cert::{
 use super::cryptography;
 
 const NEW_KEY: &str = "make a new key with `openssl req -new -newkey rsa:2048 -nodes -subj \
-                       /CN=NAME -keyout new.key -out new.csr`, and let your authority sign new.csr";
+                       /CN=NAME -keyout new.key -out new.csr`, and let your CA sign new.csr";
 const NEW_CERTIFICATE: &str = "sign the request again, with an extension: `openssl x509 -req -in \
                                NAME.csr -CA ca.crt -CAkey ca.key -days 365 -out NAME.crt -extfile \
                                <(echo subjectAltName=DNS:HOST)`";

@@ -10,14 +10,14 @@
 //! An index is derived from its segment and may lack entries. That only costs time: a lookup finds
 //! an entry at or before the target, and the caller scans on from there. So a failed index write
 //! does not fail an append, and entries may wait in memory ([`IndexWriter`]) after their records
-//! are written. Beside a gap, the offset index is also a [witness](crate::verify).
+//! are written. Beside a gap, the offset index is also a [cross-check](crate::verify).
 //!
 //! One entry is required: the last one in a sealed segment's time index. After a restart, only this
 //! entry gives the segment's largest timestamp. A segment is sealed when all entries are in their
 //! files.
 //!
-//! No checksum covers an index. Entries that have vanished read as zeros, like any other damage.
-//! [`crate::index_audit`] compares the entries with the batches.
+//! No checksum covers an index. Entries that have vanished read as zeros, like any other
+//! corruption. [`crate::index_audit`] compares the entries with the batches.
 //!
 //! **Invariant:** an entry is written after the records it points to. So the entries in the file
 //! are still valid after the process dies.

@@ -45,7 +45,7 @@ pub enum SnapshotError {
     Corrupt {
         /// The file.
         path: PathBuf,
-        /// The kind of damage.
+        /// The kind of corruption.
         problem: &'static str,
     },
 }
@@ -136,7 +136,7 @@ impl ProducerState {
 }
 
 /// Parses a snapshot into its rows, in file order, each with its producer id. The error describes
-/// the damage.
+/// the corruption.
 pub fn snapshot_rows(
     bytes: &[u8],
 ) -> Result<impl Iterator<Item = (i64, SnapshotRow)>, &'static str> {

@@ -1,7 +1,8 @@
-//! Ends a log at damage that recovery cannot pass, when a person has accepted a loss of records.
+//! Ends a log at corruption that recovery cannot pass, when a person has accepted a loss of
+//! records.
 //!
-//! **Invariant:** the bytes after the damage are on the disk, in files that end with `.corrupt`,
-//! before they leave the log.
+//! **Invariant:** the bytes after the corruption are on the disk, in files that end with
+//! `.corrupt`, before they leave the log.
 
 use std::{io::IoSlice, path::Path};
 
@@ -53,7 +54,7 @@ pub(crate) fn give_up_from(
         tracing::warn!(
             segment = %path.display(),
             position,
-            "the log ends at its damage now; the rest is kept in *.corrupt files"
+            "the log ends at the corruption now; the rest is kept in *.corrupt files"
         );
     }
     Ok(was_longer)

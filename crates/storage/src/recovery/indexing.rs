@@ -156,7 +156,7 @@ impl Opening<'_> {
         ))
     }
 
-    /// The next batch with the base offset that its witnesses give it, or its damage.
+    /// The next batch with the base offset that the cross-checks give it, or its corruption.
     fn next_placed(
         &mut self,
         walk: &mut BatchWalk,

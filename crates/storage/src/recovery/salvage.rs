@@ -1,10 +1,10 @@
 //! Opens a corrupt log that is the last one with all committed records.
 //!
 //! Any other corrupt log is copied again. This one cannot be, and no other replica may lead in its
-//! place. Once it is open, it is repaired like a log whose damage a reader has found.
+//! place. Once it is open, it is repaired like a log whose corruption a reader has found.
 //!
 //! **Invariant:** no synced byte is removed. A log that has lost its end stays closed, and so does
-//! one whose damage hides the state of its producers and transactions.
+//! one whose corruption hides the state of its producers and transactions.
 
 use std::{io::IoSlice, ops::Range, path::Path, sync::Arc};
 
@@ -27,8 +27,8 @@ const HEAD_BYTES: usize = 96;
 const BATCH_BYTES_MAX: u32 = 16 << 20;
 
 impl Opening<'_> {
-    /// The position and the offset after the synced damage that begins at `position` and `offset`,
-    /// if recovery may go on there.
+    /// The position and the offset after the synced corruption that begins at `position` and
+    /// `offset`, if recovery may go on there.
     pub(super) fn pass_damage(
         &mut self,
         segment: &Segment,

@@ -330,7 +330,7 @@ fn retention_counts_each_offset_once_and_keeps_what_is_young() {
         let expected = start.map(|it| Change::RaiseStart(StartPermit(it), Some(1000 - 10 * it)));
         assert_eq!(expiry::change(&tiered(), local, Some(&walk), 160), expected);
     }
-    // An eviction has moved the local start, and the store is down.
+    // An eviction has moved the local log start offset, and the store is down.
     assert_eq!(expiry::change(&tiered(), local, None, 160), None);
 }
 

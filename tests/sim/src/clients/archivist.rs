@@ -1,5 +1,5 @@
-//! Writes to two tiered topics that lose their history: one by its size, and one by DeleteRecords
-//! and by the deletion of the topic. Each has one partition, and batches of one size.
+//! Writes to two tiered topics that lose their remote segments: one by its size, and one by
+//! DeleteRecords and by the deletion of the topic. Each has one partition, and batches of one size.
 //! It may also restore the topic of the transactions beside its original.
 
 use bytes::Bytes;

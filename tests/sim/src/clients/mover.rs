@@ -11,7 +11,7 @@ use crate::cluster::MIN_IN_SYNC;
 
 const VERSION: i16 = 1;
 
-/// The maximum number of replicas that a move gives a partition.
+/// The maximum number of replicas that a reassignment gives a partition.
 const REPLICAS_MAX: usize = 3;
 
 /// See the module's documentation.
@@ -66,7 +66,7 @@ impl Client for Mover {
     }
 
     fn take_answer(&mut self, answer: &Bytes, _world: &mut World) -> Result<(), String> {
-        // The request may be refused: brokers are down, or there is no move to cancel.
+        // The request may be refused: brokers are down, or there is no reassignment to cancel.
         decode::<AlterPartitionReassignmentsRequest>(answer, VERSION)?;
         self.has_asked = false;
         Ok(())

@@ -131,7 +131,7 @@ fn check(
     Ok(logs)
 }
 
-/// Reads the history from the bucket, and the rest from the disk.
+/// Reads the remote segments from the bucket, and the rest from the disk.
 fn read(
     broker: &SimulatedBroker,
     bucket: &Bucket,

@@ -62,7 +62,7 @@ pub(super) struct Settings {
     fetchers: u32,
     /// `replica.lag.time.max.ms`, without a relay.
     lag_ms_max: u64,
-    /// Without a scrub, readers find the damage.
+    /// Without a scrub, readers find the corruption.
     scrub_interval_ms: Option<u32>,
     /// Unless this is 0, earlier hosts are only brokers, and the others only controllers.
     first_voter: usize,

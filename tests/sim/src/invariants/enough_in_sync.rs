@@ -1,5 +1,5 @@
 //! No step of an operator takes a partition below `min.insync.replicas`: not the beginning, the end
-//! or the cancellation of a move, not a drain, and not a removal.
+//! or the cancellation of a reassignment, not a drain, and not a removal.
 
 use odradek_broker::simulation::MetadataImage;
 

@@ -43,7 +43,8 @@ pub(crate) struct Delivery {
 struct RecordHistory {
     /// The highest delivery count, and the send time of the first fetch that got it.
     deliveries: (i16, u64),
-    /// Whether an accept or a reject was sent. It may take effect without a confirmation.
+    /// Whether an accept or a reject was sent. It may take effect without an acknowledgement from
+    /// the broker.
     may_be_finished: bool,
     /// The time, the verdict and the delivery count of each confirmed acknowledgement.
     confirmed: Vec<(u64, AcknowledgeType, i16)>,

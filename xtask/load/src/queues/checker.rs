@@ -13,7 +13,7 @@ pub(super) const BACKOFF_MS: i64 = 200;
 /// The group's `share.delivery.count.limit`.
 pub(super) const DELIVERIES_MAX: i16 = 5;
 
-/// A partition and an offset of the queue.
+/// A partition and an offset of the share group's topic.
 pub(super) type QueuePosition = (i32, i64);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -118,7 +118,8 @@ impl Life {
         self.deliveries.iter().any(|it| it.is_confirmed(verdict))
     }
 
-    /// An accept without a confirmation may have been stored, unless the record came again.
+    /// An accept without an acknowledgement from the broker may have been stored, unless the record
+    /// came again.
     fn may_be_accepted(&self) -> bool {
         let is_last = |it: &Delivery| !self.deliveries.iter().any(|next| next.follows(it));
         let mut accepts = self

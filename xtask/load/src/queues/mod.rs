@@ -51,7 +51,8 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// The queue. Its dead letters go to the existing topic with `dlq.` before this name.
+    /// The share group's topic. Its dead letters go to the existing topic with `dlq.` before this
+    /// name.
     #[arg(long)]
     topic: String,
     /// The number of partitions of both topics.

@@ -74,7 +74,7 @@ pub(super) struct Log {
     deleted_before: (i64, Id),
 }
 
-/// The confirmed records that a consumer has not got yet, with the time of each confirmation.
+/// The acknowledged records that a consumer has not got yet, with the time of each acknowledgement.
 pub(super) type Owed = BTreeMap<Id, Instant>;
 
 #[derive(Debug, Default)]

@@ -124,7 +124,8 @@ enum BenchCommand {
     Audit,
     /// Measures the planner that balances by load, on generated clusters.
     Balance,
-    /// Measures new brokers, restores and cold reads, with two sizes of history in an S3 server.
+    /// Measures new brokers, restores and cold reads, with two amounts of remote segments in an S3
+    /// server.
     Bucket(bucket::Arguments),
     /// Measures the lists of the web console, its memory, and its effect on producers.
     Console(growth::console::Arguments),

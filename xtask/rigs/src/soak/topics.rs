@@ -1,5 +1,5 @@
-//! Faults that concern one topic: a move of replicas, the undo of a deletion, and a producer that
-//! saturates the relay.
+//! Faults that concern one topic: a reassignment, the restore of a deleted topic, and a producer
+//! that saturates the relay.
 
 use std::{
     fs,

@@ -1,11 +1,11 @@
-//! Reads all committed records in the background, so that damage is found while other replicas
+//! Reads all committed records in the background, so that corruption is found while other replicas
 //! still have sound copies. [`repair`] replaces them. Corrupt indexes are rebuilt on the way.
 //!
 //! A pass over all records takes hours or days. Lost segment files are cheap to find, so a second
 //! loop looks for them every minute. Files that were lost before the start leave a hole between two
 //! segments, or a [`missing_start`]. [`peers`] reads the other replicas.
 //!
-//! **Invariant:** the search for damage reads at most `log.scrub.max.bytes.per.second`. Repairs
+//! **Invariant:** the search for corruption reads at most `log.scrub.max.bytes.per.second`. Repairs
 //! have no limit, because an ISR may be short meanwhile.
 
 mod missing_start;

@@ -1,9 +1,10 @@
-//! Repairs a log, whoever has found its damage. One task for each log tries these remedies in turn:
+//! Repairs a log, whoever has found its corruption. One task for each log tries these remedies in
+//! turn:
 //!
 //! 1. Corrupt batches are overwritten in place with those of any other replica.
 //! 2. A hole that all replicas have is written off. So are corrupt batches of internal topics.
-//! 3. If the leader has the records intact from the damage on, this replica leaves the ISR, drops
-//!    them, and replicates them again. A leader first hands over to a follower that has them.
+//! 3. If the leader has the records intact from the corruption on, this replica leaves the ISR,
+//!    drops them, and replicates them again. A leader first hands over to a follower that has them.
 //! 4. Otherwise the log keeps all records, and stays in the ISR or returns to it. The broker
 //!    fetches the corrupt records from the bucket, and nothing is written off that it has.
 
@@ -42,14 +43,14 @@ use crate::{
 /// The most logs that are repaired at a time. Each holds one response.
 const ATTEMPTS_MAX: usize = 8;
 
-/// The pause between two attempts grows with the age of the damage.
+/// The pause between two attempts grows with the age of the corruption.
 const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// Failed attempts read at most this much from other replicas, on average.
 const RETRY_BYTES_PER_SECOND: u64 = 8 << 20;
 
-/// Damage that lasts longer than an election needs a person.
+/// Corruption that lasts longer than an election needs a person.
 const REPORT_AFTER: Duration = Duration::from_secs(3);
 
 /// Why another replica has sent no copy.
@@ -198,7 +199,7 @@ impl Repair<'_> {
             noted.extend(left.as_ref().map(|it| it.0.max(start)));
             problems.extend(left);
         }
-        // Later damage may have a remedy although earlier damage has none.
+        // Later corruption may have a remedy although earlier corruption has none.
         for (first, problem) in &problems {
             let is_moot = self
                 .corrupt_from()
@@ -250,7 +251,7 @@ impl Repair<'_> {
         self.partition.update(|it| it.keep_records(offset));
     }
 
-    /// Repairs a segment in place from `offset` on. Returns the damage that remains.
+    /// Repairs a segment in place from `offset` on. Returns the corruption that remains.
     async fn mend(&mut self, mut offset: i64) -> Result<Option<Finding>, ()> {
         let mut tried = None;
         loop {
@@ -340,8 +341,8 @@ impl Repair<'_> {
         Some(())
     }
 
-    /// Reads the other members of the ISR, until the replica has chosen a remedy for the damage at
-    /// `first`.
+    /// Reads the other members of the ISR, until the replica has chosen a remedy for the corruption
+    /// at `first`.
     async fn survey(&mut self, first: i64, problem: &str) -> Remedy {
         let partition = Arc::clone(&self.partition);
         let view = partition.view();

@@ -9,7 +9,7 @@ use crate::{ToolOutcome, connection::ConnectionOptions, output};
 
 const PAUSED: &str = "Deletion in the bucket is paused: all restore points stay, and the bucket \
                       grows until `odradek backup resume-deletion`. Topic retention goes on. A \
-                      pause in a rehearsal does not stop the original cluster.";
+                      pause in a test restore does not stop the original cluster.";
 
 const RESUMED: &str = "Deletion in the bucket has resumed. The next sweep deletes the expired \
                        restore points.";

@@ -1,5 +1,5 @@
-//! The commands that undo a mistake in a running cluster: `restore-topic`, `restore-offsets` and
-//! `deleted-topics`.
+//! The commands for a point-in-time restore in a running cluster: `restore-topic`,
+//! `restore-offsets` and `deleted-topics`.
 //!
 //! The brokers do the restore. The tool only starts and watches it, so it may be stopped and run
 //! again.

@@ -1,7 +1,7 @@
 //! `odradek backup verify`: checks that the bucket has everything that a checkpoint names.
 //!
 //! A live cluster may sweep the checkpoint during the check. The sweeper deletes a checkpoint
-//! before any of its objects. So a missing object is damage only if the checkpoint still exists
+//! before any of its objects. So a missing object is corruption only if the checkpoint still exists
 //! after the check.
 
 use std::collections::BTreeSet;

@@ -340,7 +340,7 @@ fn marker_text(marker: EndTransactionMarker) -> String {
 #[derive(Debug, Default)]
 struct Findings {
     last_offset: Option<i64>,
-    /// Non-consecutive offsets, caused by compaction or by damage.
+    /// Non-consecutive offsets, caused by compaction or by corruption.
     gaps: Vec<(i64, i64)>,
     /// The number of batches that could not be printed completely.
     damaged_batches: usize,
@@ -356,7 +356,7 @@ impl Findings {
         self.last_offset = Some(offset);
     }
 
-    /// Reports damage at once, so that it appears next to the related output.
+    /// Reports corruption at once, so that it appears next to the related output.
     fn damaged(&mut self, error: &DumpError) {
         self.damaged_batches += 1;
         output::flush();

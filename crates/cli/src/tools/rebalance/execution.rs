@@ -40,7 +40,7 @@ const STALL_LIMIT: Duration = Duration::from_secs(30);
 /// Partitions grow during a long run, so the disks are read again after this time.
 const DISKS_AGE_MAX: Duration = Duration::from_secs(30);
 
-/// The room for the moves that have not started.
+/// The room for the reassignments that have not started.
 struct Disks {
     space: Space,
     sizes: BTreeMap<TopicPartition, u64>,
@@ -59,7 +59,7 @@ impl Disks {
         }
     }
 
-    /// Reserves the space for a move, or says why it cannot start.
+    /// Reserves the space for a reassignment, or says why it cannot start.
     fn admit(&mut self, at: &TopicPartition, it: &Move<'_>) -> bool {
         let new: Vec<_> = it.new_brokers().copied().collect();
         let bytes = self.sizes.get(at).copied().unwrap_or(it.bytes);
@@ -92,8 +92,8 @@ struct Execution<'a> {
     copied_at: Instant,
 }
 
-/// Executes the moves in `left`. No broker copies more than `most` partitions at a time. Waits
-/// until these moves and the running ones are complete.
+/// Executes the reassignments in `left`. No broker copies more than `most` partitions at a time.
+/// Waits until these moves and the running ones are complete.
 pub(super) async fn carry_out(
     admin: &Admin,
     observed: &Cluster,
@@ -129,8 +129,8 @@ pub(super) async fn carry_out(
     Ok(execution.finish().await)
 }
 
-/// Whether somebody else has given the partition a replica since the plan, which the move would
-/// delete.
+/// Whether somebody else has given the partition a replica since the plan, which the reassignment
+/// would delete.
 fn has_changed(topics: &[(String, Result<Topic, Error>)], planned: &Move<'_>) -> bool {
     let topic = topics.iter().find(|it| it.0 == planned.topic);
     let partition = topic.and_then(|it| it.1.as_ref().ok()?.partitions.get(&planned.index));
@@ -182,7 +182,8 @@ impl<'a> Execution<'a> {
         Ok(false)
     }
 
-    /// Whether a move that has ended was completed. The asked broker may lag behind the controller.
+    /// Whether a reassignment that has ended was completed. The asked broker may lag behind the
+    /// controller.
     async fn is_on_target(&self, ended: &Move<'_>) -> Result<bool, Error> {
         for _ in 0..CHECKS_MAX {
             let described = self
@@ -191,7 +192,7 @@ impl<'a> Execution<'a> {
                 .await?;
             let mut topics = described.iter().filter_map(|it| it.1.as_ref().ok());
             let partition = topics.find_map(|it| it.partitions.get(&ended.index));
-            // A deleted topic needs no move.
+            // A deleted topic needs no reassignment.
             if partition.is_none_or(|it| ended.to.iter().all(|id| it.replicas.contains(id))) {
                 return Ok(true);
             }
@@ -290,7 +291,7 @@ impl<'a> Execution<'a> {
         format!("{partition} is stalled: nothing was copied for {seconds} s. {why}.")
     }
 
-    /// Explains what happens to the moves when a signal ends this program.
+    /// Explains what happens to the reassignments when a signal ends this program.
     fn leave(&self) {
         output::error(&format!(
             "{} partition(s) keep moving in the cluster, and {} have not started. Run the same \

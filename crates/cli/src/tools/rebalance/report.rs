@@ -49,7 +49,7 @@ pub(super) fn moves(moves: &[Move<'_>]) -> Table {
     table
 }
 
-/// The load of each broker before and after the moves.
+/// The load of each broker before and after the reassignments.
 pub(super) fn brokers(changes: &[Change], is_by_load: bool) -> Table {
     let last = if is_by_load { FIGURES.len() - 1 } else { 2 };
     let mut columns = vec![Column::growing("BROKER", 0)];

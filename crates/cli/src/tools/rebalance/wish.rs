@@ -121,7 +121,7 @@ impl Wish {
         matches!(self.planner, Planner::Load(_))
     }
 
-    /// Whether running moves must end first, because they distort the figures.
+    /// Whether running reassignments must end first, because they distort the figures.
     pub(super) fn is_postponed(&self, cluster: &Cluster) -> bool {
         self.is_by_load() && !cluster.under_way().is_empty()
     }
@@ -153,7 +153,7 @@ impl Wish {
         Ok(cluster)
     }
 
-    /// The moves that reach the goal.
+    /// The reassignments that reach the goal.
     pub(super) fn plan<'a>(&self, cluster: &'a Cluster) -> Result<Vec<Move<'a>>, RebalanceFailure> {
         Ok(match self.planner {
             Planner::Load(_) if self.is_postponed(cluster) => Vec::new(),
@@ -165,7 +165,7 @@ impl Wish {
         })
     }
 
-    /// A sentence about the imbalance that the moves leave.
+    /// A sentence about the imbalance that the reassignments leave.
     pub(super) fn shortfall(&self, cluster: &Cluster, moves: &[Move<'_>]) -> Option<String> {
         if self.is_postponed(cluster) {
             return Some("A new plan by load must wait for these moves.".to_owned());

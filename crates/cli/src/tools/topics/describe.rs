@@ -17,7 +17,7 @@ use odradek_client::{
 use super::{Options, Topics, TopicsFailure};
 use crate::output;
 
-/// Only the controller lists the moves, and a cluster without one is described too.
+/// Only the controller lists the reassignments, and a cluster without one is described too.
 const MOVES_TIME_MAX: std::time::Duration = std::time::Duration::from_secs(5);
 
 /// Describes these topics.
@@ -34,7 +34,7 @@ pub(super) async fn describe(
     let eligible = admin
         .eligible_leaders(&names, options.partition_size_limit_per_response)
         .await?;
-    // As in Kafka's tool, a user who may not list the moves sees none.
+    // As in Kafka's tool, a user who may not list the reassignments sees none.
     let moves = tokio::time::timeout(MOVES_TIME_MAX, admin.list_reassignments(None)).await;
     let moves = moves.ok().and_then(Result::ok).unwrap_or_default();
     let is_of_partitions = options.only_some_partitions();
@@ -106,7 +106,7 @@ impl Options {
         self.under_min_isr_partitions || self.at_min_isr_partitions || self.topics_with_overrides
     }
 
-    /// `factor` does not count the replicas that a move is adding.
+    /// `factor` does not count the replicas that a reassignment is adding.
     fn wants(&self, partition: &Partition, factor: usize, in_sync_min: usize) -> bool {
         let is_led = partition.leader.is_some();
         let in_sync = partition.isr.len();

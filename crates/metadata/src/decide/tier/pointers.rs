@@ -137,8 +137,8 @@ fn check_leader(
     leads.then_some(()).ok_or(ErrorCode::FencedLeaderEpoch)
 }
 
-/// A leader may have seen older keys of the topic. It must not give up a history that the newest
-/// keys want.
+/// A leader may have seen older keys of the topic. It must not give up remote segments that the
+/// newest keys want.
 fn check_keys(image: &MetadataImage, pointer: &Pointer, kind: i8) -> Result<(), ErrorCode> {
     let topic = image.topic_by_id(pointer.topic_id);
     let is_tiered = topic.is_some_and(|it| configs::is_tiered(&image.configs.of_topic(&it.name)));
@@ -186,7 +186,8 @@ pub fn changed(
         }
         _ if !is_current => return Err(ErrorCode::InvalidUpdateVersion),
         ENABLE | DISABLE => {
-            // The leader's local start may be the end of a history that is wanted again.
+            // The leader's local log start offset may be the end of remote segments that are wanted
+            // again.
             if change.kind == DISABLE || pointer.history().is_none() {
                 raise_start(&mut pointer, change.offset);
             }

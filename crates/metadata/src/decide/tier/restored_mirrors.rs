@@ -1,7 +1,7 @@
 //! Brings the mirrors of a checkpoint into a restored cluster.
 //!
 //! **Invariant:** a read-only topic stays read-only. Mirrors come back paused and without running
-//! promotions, so that a rehearsal never fences the source of the real cluster.
+//! promotions, so that a test restore never fences the source of the real cluster.
 
 use uuid::Uuid;
 

@@ -81,7 +81,7 @@ fn flip(scene: &mut Scene<'_>) -> Option<usize> {
     if state.isr.len() < state.replicas.len() || (0..scene.hosts.len()).any(is_damaged) {
         return None;
     }
-    // Damage shows when the replica leads, and the preferred replica leads again and again.
+    // Corruption shows when the replica leads, and the preferred replica leads again and again.
     let replica = match world.random.u32(..3) {
         0 => state.leader?,
         1 => *state.replicas.first()?,

@@ -1,7 +1,7 @@
-//! Measures what a bucket changes, with a small and a large history in a real S3 server. The method
-//! is in docs/internals/measuring.md.
+//! Measures what a bucket changes, with few and many remote segments in a real S3 server. The
+//! method is in docs/internals/measuring.md.
 //!
-//! - [`subject`]: one cluster with its history, and each measurement on it
+//! - [`subject`]: one cluster with its remote segments, and each measurement on it
 //! - [`report`]: the figures, and their ratios beside the targets
 //!
 //! The clusters of a stage run for the whole stage and take turns. Only one is under load.
@@ -32,13 +32,13 @@ const MB: u64 = 1_000_000;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// The small history.
+    /// The small size of the remote segments.
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u64).range(1..))]
     small_mb: u64,
-    /// The large history. The run needs about 3.3 times both sizes on the disk.
+    /// The large size of the remote segments. The run needs about 3.3 times both sizes on the disk.
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..))]
     large_mb: u64,
-    /// The records that are on the disks of every cluster, besides its history.
+    /// The records that are on the disks of every cluster, besides its remote segments.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u64).range(1..))]
     recent_mb: u64,
     /// The number of rounds of each stage.

@@ -62,7 +62,7 @@ enum Target {
     None,
 }
 
-/// Each ratio divides a figure of the large history by another figure.
+/// Each ratio divides a figure of the large size by another figure.
 #[rustfmt::skip]
 #[allow(clippy::enum_glob_use, reason = "each ratio fits one line")]
 const RATIOS: &[(&str, Figure, (Figure, Size), Target)] = {

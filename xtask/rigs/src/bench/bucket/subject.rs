@@ -1,4 +1,4 @@
-//! One cluster with its history, and each measurement on it.
+//! One cluster with its remote segments, and each measurement on it.
 //!
 //! The cluster has a voter and a second broker, and both have every partition. The second broker
 //! does not vote, so its return with an empty disk needs no tool.
@@ -29,7 +29,7 @@ use crate::{
 const FIRST_PORT: u16 = 25192;
 const PARTITIONS: i32 = 6;
 
-/// The topic with the history, the topic that stays on the disks, and the producer's topic.
+/// The topic with the remote segments, the topic that stays on the disks, and the producer's topic.
 const HISTORY: &str = "history";
 const RECENT: &str = "recent";
 const LIVE: &str = "live";
@@ -74,7 +74,7 @@ pub(super) struct Subject<'a> {
     /// The name of the folder, and the prefix in the bucket.
     name: String,
     settings: Vec<String>,
-    /// The segment objects of the history.
+    /// The objects of the remote segments.
     objects: Vec<Object>,
 }
 
@@ -154,7 +154,7 @@ impl<'a> Subject<'a> {
         Ok(seconds)
     }
 
-    /// The speed of a consumer of the whole history, in MB/s.
+    /// The speed of a consumer of all remote segments, in MB/s.
     pub(super) fn read(&self) -> anyhow::Result<f64> {
         let report = self.setup.load.run(&self.cluster, &self.read_arguments())?;
         Ok(number(&report, "bytes")? / MB as f64 / number(&report, "seconds")?)
@@ -167,7 +167,7 @@ impl<'a> Subject<'a> {
         )
     }
 
-    /// The speed of a plain download of the history's objects, in MB/s.
+    /// The speed of a plain download of the remote segments, in MB/s.
     pub(super) fn download(&self) -> anyhow::Result<f64> {
         let begin = Instant::now();
         workspace::run(&mut self.setup.server.download(&self.objects))?;
@@ -237,7 +237,7 @@ impl<'a> Subject<'a> {
     }
 }
 
-/// Fails unless a restored cluster has the recent records, and serves its history.
+/// Fails unless a restored cluster has the recent records, and serves its remote segments.
 fn check_records(setup: &Setup, cluster: &Cluster) -> anyhow::Result<()> {
     let found = Digest::of(&setup.load, cluster, RECENT)?.records;
     let written = setup.recent_bytes.div_ceil(RECORD_BYTES);

@@ -42,7 +42,8 @@ pub(crate) struct Arguments {
     /// The delay of each request to the store.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(..=5000))]
     latency_ms: u64,
-    /// The history that the backfill reads again and again. 0 leaves the backfill out.
+    /// The size of the remote segments that the backfill reads again and again. 0 leaves the
+    /// backfill out.
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u64).range(..=5000))]
     backfill_mb: u64,
     #[command(flatten)]

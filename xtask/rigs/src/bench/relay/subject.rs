@@ -40,7 +40,7 @@ const BYSTANDER: &str = "bystander";
 const HISTORY: &str = "history";
 const TUNED: &str = "tuned";
 
-/// The partitions of the bystander and of the history.
+/// The partitions of the bystander and of the tiered topic.
 const OTHER_PARTITIONS: i32 = 6;
 
 const TIERED: &[&str] = &["remote.storage.enable=true", "local.retention.ms=1000"];
@@ -82,7 +82,7 @@ pub(super) struct Subject<'a> {
 const BACKFILL_QUOTA: &str = "-quota=15000000";
 
 impl<'a> Subject<'a> {
-    /// With a history, the cluster also has `tier.url`, and each round has a backfill.
+    /// With remote segments, the cluster also has `tier.url`, and each round has a backfill.
     pub(super) fn start(
         setup: &'a Setup,
         partitions: i32,
@@ -283,7 +283,7 @@ impl<'a> Subject<'a> {
         })
     }
 
-    /// Reads the history at full speed, again and again. Returns the MB/s.
+    /// Reads the remote segments at full speed, again and again. Returns the MB/s.
     fn backfill(&self, is_over: &AtomicBool) -> anyhow::Result<f64> {
         let reads = || self.setup.store.proxy.done(Request::ReadSegment);
         let begin = Instant::now();
