@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use super::{
     error::Hindrance,
+    names::SECRETS_FOLDER,
     rest::{Connector, Instance, Rest},
     workers::Workers,
 };
@@ -49,6 +50,7 @@ pub(super) async fn check(
         let mut pods = failures(connector).filter_map(Instance::pod);
         if let Some(pod) = pods.find(|pod| updated().any(|it| it.pod == *pod))
             && !failed.contains(name)
+            && !is_stopped_without_files(connector)
         {
             return held(format!("{name} has failed on the updated worker {pod}"));
         }
@@ -59,6 +61,13 @@ pub(super) async fn check(
 fn failures(connector: &Connector) -> impl Iterator<Item = &Instance> {
     let all = connector.instances();
     all.filter(|it| matches!(it.state(), RunState::Failed | RunState::Restarting))
+}
+
+/// A worker also resolves the config of a connector that is stopped because its Secret is no longer
+/// allowed. That failure says nothing about the worker.
+fn is_stopped_without_files(connector: &Connector) -> bool {
+    let trace = connector.status.connector.trace.as_ref();
+    connector.info.tasks.is_empty() && trace.is_some_and(|it| it.contains(SECRETS_FOLDER))
 }
 
 async fn plugins(rest: &Rest) -> Result<BTreeSet<String>, Hindrance> {

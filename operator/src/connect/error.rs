@@ -65,6 +65,12 @@ impl Hindrance {
         }
     }
 
+    /// The same with a further sentence.
+    pub(crate) fn with_note(mut self, note: &str) -> Self {
+        self.message = format!("{}. {note}", self.message.trim_end_matches('.'));
+        self
+    }
+
     /// The state of the resource with this metadata.
     pub(crate) fn progress(self, of: &ObjectMeta, now: Timestamp) -> Progress {
         let created = of.creation_timestamp.as_ref();

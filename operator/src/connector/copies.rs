@@ -4,7 +4,9 @@
 //! validate it, and restart the connector's tasks for it, but no worker restarts.
 //!
 //! Invariants:
-//! - A file stays while a config on the workers names it.
+//! - Only Secrets that the KafkaConnect allows now have files. The name of a file begins with a
+//!   digest of its Secret's name, so a config shows its Secrets even after the files are gone.
+//! - A file of an allowed Secret stays while a config on the workers names it.
 //! - A task whose file is missing fails. Kafka's FileConfigProvider ensures that, whereas its
 //!   DirectoryConfigProvider would give the task the reference as its value.
 
@@ -24,7 +26,7 @@ use crate::{
         config::SECRETS_PROVIDER,
         error::Hindrance,
         names::{CONNECT, ConnectNames, SECRETS_FOLDER},
-        rest::Connectors,
+        rest::{Connector, Connectors},
         store::{Store, fingerprint},
     },
     crd::{connect::KafkaConnect, mirror::Source},
@@ -76,8 +78,7 @@ async fn read_source(
     let refused = |message| Err(Hindrance::permanent("SecretNotAllowed", message));
     let forbidden = || format!("the Secret {name} has credentials of workers: use another one");
     let ConnectNames { name: own, .. } = &store.names;
-    let external = connect.spec.external_kafka.iter();
-    if name == store.names.workers() || external.flat_map(Source::secrets).any(|it| it == name) {
+    if has_credentials(connect, name) {
         return refused(forbidden());
     }
     if !connect.spec.secrets.iter().any(|it| it == name) {
@@ -93,6 +94,44 @@ async fn read_source(
             "NoSecret",
             format!("this namespace has no Secret {name}: create it, or correct spec.config"),
         )),
+    }
+}
+
+fn has_credentials(connect: &KafkaConnect, secret: &str) -> bool {
+    let external = connect.spec.external_kafka.iter();
+    secret == ConnectNames::of(connect).workers()
+        || external.flat_map(Source::secrets).any(|it| it == secret)
+}
+
+/// The beginning of the names of a Secret's files.
+fn prefix(secret: &str) -> String {
+    format!("{}-", fingerprint(secret))
+}
+
+/// The files that a connector's config on the workers names.
+fn named_files(connector: &Connector) -> impl Iterator<Item = &str> {
+    let values = connector.info.config.values().flatten();
+    let paths = values.flat_map(|it| it.split(SECRETS_FOLDER).skip(1));
+    paths.filter_map(|it| Some(it.strip_prefix('/')?.split_once(':')?.0))
+}
+
+/// The Secrets that a KafkaConnect allows now, as the prefixes of their files.
+pub(super) struct Allowed(Vec<String>);
+
+impl Allowed {
+    pub(super) fn of(connect: &KafkaConnect) -> Self {
+        let listed = connect.spec.secrets.iter();
+        let allowed = listed.filter(|it| !has_credentials(connect, it));
+        Self(allowed.map(|it| prefix(it)).collect())
+    }
+
+    fn has(&self, file: &str) -> bool {
+        self.0.iter().any(|it| file.starts_with(it))
+    }
+
+    /// Whether a connector's config on the workers refers only to these Secrets.
+    pub(super) fn covers(&self, connector: &Connector) -> bool {
+        named_files(connector).all(|it| self.has(it))
     }
 }
 
@@ -120,6 +159,13 @@ impl Copies {
         }
     }
 
+    /// Drops the files of all other Secrets. Returns whether there were any.
+    pub(super) fn restrict(&mut self, allowed: &Allowed) -> bool {
+        let count = self.files.len();
+        self.files.retain(|name, _| allowed.has(name));
+        self.files.len() < count
+    }
+
     /// The config for the workers: each reference names a file with the present value.
     pub(super) fn bind(
         &mut self,
@@ -138,7 +184,7 @@ impl Copies {
                     Piece::Secret { name, key } => {
                         let secret = sources.0[name].as_ref().map_err(Clone::clone)?;
                         let text = text(secret, name, key)?;
-                        bound += &reference(&self.file(secret, key, &text)?);
+                        bound += &reference(&self.file(&prefix(name), secret, key, &text)?);
                         resolved += &text;
                     }
                 }
@@ -150,11 +196,18 @@ impl Copies {
     }
 
     /// The name of a file follows from the version of its source, and says nothing about its text.
-    fn file(&mut self, secret: &Value, key: &str, text: &str) -> Result<String, Hindrance> {
-        let found = self.files.iter().find(|(_, it)| *it == text);
+    fn file(
+        &mut self,
+        prefix: &str,
+        secret: &Value,
+        key: &str,
+        text: &str,
+    ) -> Result<String, Hindrance> {
+        let found = (self.files.iter()).find(|(name, it)| name.starts_with(prefix) && *it == text);
         let metadata = &secret["metadata"];
         let source = json!([metadata["uid"], metadata["resourceVersion"], key]);
-        let name = found.map_or_else(|| fingerprint(&source.to_string()), |it| it.0.clone());
+        let new = || format!("{prefix}{}", fingerprint(&source.to_string()));
+        let name = found.map_or_else(new, |it| it.0.clone());
         let others = self.files.iter().filter(|(other, _)| **other != name);
         let bytes: usize = others
             .map(|(name, it)| name.len() + content(it).len())
@@ -167,6 +220,11 @@ impl Copies {
         self.files.insert(name.clone(), text.to_owned());
         self.wanted.insert(name.clone());
         Ok(name)
+    }
+
+    /// Whether [`Self::redact`] knows all values that a connector has got.
+    pub(super) fn can_redact(&self, connector: &Connector) -> bool {
+        named_files(connector).all(|it| self.files.contains_key(it))
     }
 
     /// Removes the values of Secrets from the words of a worker.
@@ -192,7 +250,12 @@ impl Copies {
                 last.insert(name.clone(), Instant::now());
             }
         }
-        let kept = (self.files.iter()).filter(|it| last[it.0].elapsed() < LINGER);
+        self.document_of(|name| last[name].elapsed() < LINGER)
+    }
+
+    /// The Secret with the chosen files, and its version.
+    pub(super) fn document_of(&self, is_kept: impl Fn(&str) -> bool) -> (Value, String) {
+        let kept = self.files.iter().filter(|it| is_kept(it.0));
         let names: Vec<_> = kept.clone().map(|(name, _)| name).collect();
         let version = fingerprint(&json!(names).to_string());
         let files = kept.map(|(name, text)| (name.as_str(), text));

@@ -10,6 +10,7 @@
 //! Invariants:
 //! - The operator changes and deletes only connectors whose config names this KafkaConnect.
 //! - No value of a Secret is in a config, a status, an event or a log line.
+//! - A connector whose config on the workers has a Secret that is not allowed is stopped.
 //! - A connector that fails or hangs holds up no other one.
 
 mod changes;

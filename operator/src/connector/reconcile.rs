@@ -1,6 +1,11 @@
 //! One reconciliation of the connectors of a KafkaConnect: its steps, in their order.
 //!
-//! Invariant: the workers get a config only when all that serve have the files that it names.
+//! Invariants:
+//! - The workers get a config, or resume a stopped connector, only when all that serve have the
+//!   files that it names.
+//! - The files of a Secret that is no longer allowed go first, whether or not a worker answers.
+//!   The stop of its connectors follows from their configs on the workers, so a killed operator
+//!   forgets none.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,7 +19,7 @@ use serde::Deserialize;
 use super::{
     changes::{Attempt, Changes},
     config::{self, Config},
-    copies::{self, Copies, LastNamed, Sources},
+    copies::{self, Allowed, Copies, LastNamed, Sources},
     plan::{self, Change},
     status::{self, Observed},
 };
@@ -30,7 +35,9 @@ use crate::{
     crd::{
         conditions::{Progress, TIME},
         connect::KafkaConnect,
-        connector::{KafkaConnector, KafkaConnectorSpec, KafkaConnectorStatus, TargetState},
+        connector::{
+            KafkaConnector, KafkaConnectorSpec, KafkaConnectorStatus, RunState, TargetState,
+        },
     },
     kubernetes::{definition::Definition, manifest::Kind, status::publish, stored::Stored},
 };
@@ -71,6 +78,8 @@ struct Work<'a> {
     /// `None` if the operator must leave the connector alone.
     target: Option<TargetState>,
     config: Result<Config, Hindrance>,
+    /// Whether its config on the workers has a Secret that is no longer allowed.
+    is_revoked: bool,
 }
 
 impl<'a, B> Pass<'a, B> {
@@ -81,7 +90,11 @@ impl<'a, B> Pass<'a, B> {
         } else {
             let name = self.connect.name_any();
             let message = format!("no worker of the KafkaConnect {name} answers");
-            Err(Hindrance::temporary("WaitingForWorkers", message))
+            let waiting = Hindrance::temporary("WaitingForWorkers", message);
+            for version in memory.versions.values_mut() {
+                *version = None;
+            }
+            Box::pin(self.restrict_copies()).await.and(Err(waiting))
         };
         match converged {
             Ok((statuses, is_busy)) => write(self.context, statuses).await.map(|()| is_busy),
@@ -97,14 +110,16 @@ impl<'a, B> Pass<'a, B> {
     ) -> Result<(Vec<(&'a Resource, KafkaConnectorStatus)>, bool), Hindrance> {
         let store = Store::new(&self.context.client, self.connect);
         let configured = memory.changes.collect();
+        let allowed = Allowed::of(self.connect);
         let mut works: Vec<_> = (self.resources.iter())
-            .map(|it| self.work(it, listed))
+            .map(|it| self.work(it, listed, &allowed))
             .collect();
         // The older connectors get the room for their Secrets.
         works.sort_by_key(|it| (it.resource.creation_timestamp(), it.name.clone()));
         let (copies, version) = Box::pin(self.copy(&store, &mut works, listed, memory)).await?;
         let has_new_worker = self.meet_workers(memory);
-        let has_files = !(works.iter()).any(|it| it.config.as_ref().is_ok_and(needs_files))
+        let has_files = !(works.iter())
+            .any(|it| it.is_revoked || it.config.as_ref().is_ok_and(needs_files))
             || Box::pin(self.spread(&store, &version, memory)).await;
 
         let mut statuses = Vec::new();
@@ -127,7 +142,7 @@ impl<'a, B> Pass<'a, B> {
         Ok((statuses, is_busy || memory.changes.is_busy()))
     }
 
-    fn work(&self, resource: &'a Resource, listed: &'a Connectors) -> Work<'a> {
+    fn work(&self, resource: &'a Resource, listed: &'a Connectors, allowed: &Allowed) -> Work<'a> {
         let name = resource.name_any();
         let present = listed.get(&name);
         let spec = KafkaConnectorSpec::deserialize(&resource.spec);
@@ -144,15 +159,32 @@ impl<'a, B> Pass<'a, B> {
                 present: None,
                 target: None,
                 config: Err(Hindrance::permanent("Conflict", message)),
+                is_revoked: false,
             };
         }
+        let is_revoked = present.is_some_and(|it| !allowed.covers(it));
+        let specified = spec.as_ref().ok().map(|it| it.state);
         Work {
             resource,
             present,
-            target: spec.as_ref().ok().map(|it| it.state),
+            target: is_revoked.then_some(TargetState::Stopped).or(specified),
+            is_revoked,
             config: spec.and_then(|it| config::wanted(self.connect, &name, &it)),
             name,
         }
+    }
+
+    /// Drops the files of Secrets that are not allowed, so that no worker starts with them.
+    async fn restrict_copies(&self) -> Result<(), Hindrance> {
+        let store = Store::new(&self.context.client, self.connect);
+        let (kind, name) = (Kind::Secret.resource(), store.names.copies());
+        let existing = store.own(&kind, &name).await?;
+        let mut copies = Copies::read(existing.as_ref());
+        if copies.restrict(&Allowed::of(self.connect)) {
+            let (document, _) = copies.document_of(|_| true);
+            store.write(&kind, &name, document, existing).await?;
+        }
+        Ok(())
     }
 
     /// Stores the values that the configs refer to, and lets the configs name their files.
@@ -166,6 +198,7 @@ impl<'a, B> Pass<'a, B> {
         let (kind, name) = (Kind::Secret.resource(), store.names.copies());
         let existing = store.own(&kind, &name).await?;
         let mut copies = Copies::read(existing.as_ref());
+        copies.restrict(&Allowed::of(self.connect));
         let configs = works.iter().filter_map(|it| it.config.as_ref().ok());
         let sources = Sources::read(store, self.connect, configs.collect()).await;
         for work in works {
@@ -207,7 +240,7 @@ impl<'a, B> Pass<'a, B> {
             let now = &now;
             checks.push(async move {
                 if rest.resolves(&copies::version_reference(), version).await {
-                    return Some((worker.process(), Some(version.to_owned())));
+                    return (worker.process(), Some(version.to_owned()));
                 }
                 if let Err(error) = store
                     .annotate_pod(&worker.pod, SECRETS_CHANGED_AT, now)
@@ -215,11 +248,11 @@ impl<'a, B> Pass<'a, B> {
                 {
                     tracing::warn!("{error}");
                 }
-                None
+                // Its last version may return, when a Secret is allowed again.
+                (worker.process(), None)
             });
         }
-        let arrived = join_all(checks).await;
-        memory.versions.extend(arrived.into_iter().flatten());
+        memory.versions.extend(join_all(checks).await);
         memory.versions.values().all(has)
     }
 
@@ -237,15 +270,18 @@ impl<'a, B> Pass<'a, B> {
             return mistake;
         };
         let now = (self.context.now)();
-        let may_restart = plan::next_restart(status).is_none_or(|it| it <= now);
+        let may_restart = !work.is_revoked && plan::next_restart(status).is_none_or(|it| it <= now);
         let config = work.config.as_ref().ok();
         let mut due = plan::changes(config, target, work.present, may_restart);
         let changes = &mut memory.changes;
         let failed = due.iter().find_map(|it| changes.failed(&work.name, it));
         let failed = failed.map(|it| refusal(it, copies));
         let is_pending = due.iter().any(|it| it.config().is_some());
-        let waiting = if !has_files && is_pending && config.is_some_and(needs_files) {
-            due.retain(|it| it.config().is_none());
+        let is_stopped =
+            (work.present).is_some_and(|it| it.status.connector.state() == RunState::Stopped);
+        let resumes = is_stopped && target != TargetState::Stopped;
+        let waiting = if !has_files && (is_pending || resumes) && config.is_some_and(needs_files) {
+            due.retain(|it| it.config().is_none() && !resumes);
             let message = "waiting until the kubelet gives the workers the values of the Secrets";
             Some(Hindrance::temporary("WaitingForSecrets", message))
         } else {
@@ -257,7 +293,15 @@ impl<'a, B> Pass<'a, B> {
             status.restarts = status.restarts.saturating_add(1);
             status.restarted_at = Some(now.strftime(TIME).to_string());
         }
-        mistake.or(failed).or(waiting)
+        let hindrance = mistake.or(failed).or(waiting)?;
+        if !work.is_revoked {
+            return Some(hindrance);
+        }
+        let state = if is_stopped { "has stopped" } else { "stops" };
+        Some(hindrance.with_note(&format!(
+            "The operator {state} the connector, because it ran with a Secret that is no longer \
+             allowed. It keeps its offsets, and resumes when it has an allowed config"
+        )))
     }
 
     fn describe(
@@ -282,7 +326,7 @@ impl<'a, B> Pass<'a, B> {
     }
 
     /// Deletes the connectors whose resources are gone, unless they went with their CRD. Connect
-    /// keeps the offsets.
+    /// keeps the offsets. One that stays is stopped if it has a Secret that is not allowed.
     async fn delete_others(
         &self,
         names: &BTreeSet<&str>,
@@ -298,14 +342,18 @@ impl<'a, B> Pass<'a, B> {
         let others = listed.iter().filter(|(name, it)| {
             !names.contains(name.as_str()) && plan::is_owned(it, &owner) && is_name(name)
         });
-        let others = Vec::from_iter(others.map(|(name, _)| name));
+        let others = Vec::from_iter(others);
         if others.is_empty() {
             return;
         }
         let definition = Definition::read::<KafkaConnector>(&self.context.client).await;
-        if matches!(definition, Ok(Definition::Installed(_))) {
-            for name in others {
+        let allowed = Allowed::of(self.connect);
+        for (name, connector) in others {
+            if matches!(definition, Ok(Definition::Installed(_))) {
                 memory.changes.begin(name, vec![Change::Delete], rest);
+            } else if !allowed.covers(connector) {
+                let stop = plan::changes(None, TargetState::Stopped, Some(connector), false);
+                memory.changes.begin(name, stop, rest);
             }
         }
     }

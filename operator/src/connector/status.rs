@@ -87,7 +87,7 @@ impl Observed<'_> {
     }
 
     fn cause(&self, instance: &Instance) -> Option<String> {
-        let trace = instance.trace.as_ref();
+        let trace = (instance.trace.as_ref()).filter(|_| self.copies.can_redact(self.connector));
         let trace = self.copies.redact(trace?);
         (instance.state() == RunState::Failed)
             .then(|| shortened(&first_cause(&trace), CAUSE_BYTES_MAX))

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::{
     connect_world::{Pipes, path},
-    memory_workers::{COPIES, Connector, DELAY},
+    memory_workers::{COPIES, Connector, DELAY, has_copy},
 };
 
 const PASSWORD: &str = "${secrets:database:password}";
@@ -77,6 +77,81 @@ async fn a_changed_secret_reaches_the_task_and_restarts_no_worker() {
         [""; 0],
         "the same value is no change"
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_connector_is_stopped_and_has_no_copy_while_its_secret_is_not_allowed() {
+    let mut pipes = with_orders().await;
+    pipes.put_connector("bystander", json!({}));
+    pipes.until("bystander", "Running").await;
+    pipes.workers.take_changes();
+    assert!(pipes.workers.holds("hunter-1"));
+
+    pipes.change("pipes", json!({ "secrets": [] }));
+    pipes.run(25).await;
+    let message = pipes.until("orders", "SecretNotAllowed").await;
+    assert!(message.contains("has stopped the connector"), "{message}");
+    assert_eq!(pipes.status("orders")["state"], "Stopped");
+    assert_eq!(
+        pipes.workers.take_changes(),
+        ["PUT /connectors/orders/stop"]
+    );
+    assert!(!pipes.workers.holds("hunter-1"));
+    pipes.assert_idle().await;
+
+    pipes.change("pipes", json!({ "secrets": ["database"] }));
+    pipes.until("orders", "Running").await;
+    assert_eq!(
+        pipes.workers.take_changes(),
+        ["PUT /connectors/orders/resume"]
+    );
+    assert!(pipes.workers.holds("hunter-1"));
+}
+
+/// Neither the resource nor the copies tell the next operator which Secret the connector runs with.
+#[tokio::test(start_paused = true)]
+async fn an_operator_killed_between_the_removal_of_a_copy_and_the_stop_forgets_nothing() {
+    let mut pipes = with_orders().await;
+    pipes.workers.0.lock().rebalances = usize::MAX;
+    pipes
+        .workers
+        .edit("orders", |it| it.failure = Some("no hunter-1".to_owned()));
+    pipes.change(
+        "orders",
+        json!({ "config": { "url": "${secrets:typo:password}" } }),
+    );
+    pipes.change("pipes", json!({ "secrets": ["typo"] }));
+    for _ in 0..15 {
+        pipes.run(1).await;
+        assert!(!pipes.status("orders").to_string().contains("hunter"));
+    }
+    assert!(!pipes.workers.holds("hunter-1"));
+    assert_eq!(pipes.workers.connector("orders").unwrap().target, "RUNNING");
+
+    pipes.kill_operator();
+    pipes.workers.0.lock().rebalances = 0;
+    pipes.run(15).await;
+    assert_eq!(pipes.workers.connector("orders").unwrap().target, "STOPPED");
+
+    pipes.set_secret("typo", "password", "hunter-2");
+    pipes.until("orders", "Running").await;
+    assert_eq!(pipes.workers.resolved("orders", "url").unwrap(), "hunter-2");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_goes_although_no_worker_answers() {
+    let mut pipes = with_orders().await;
+    pipes.change("pipes", json!({ "secrets": [] }));
+    for _ in 0..5 {
+        pipes.workers.kill("pipes-worker-0");
+        pipes.workers.kill("pipes-worker-1");
+        pipes.run(1).await;
+    }
+    assert_eq!(pipes.workers.take_changes(), [""; 0]);
+    assert!(!has_copy(
+        &pipes.world.server.get(COPIES).unwrap(),
+        "hunter-1"
+    ));
 }
 
 /// Report 2354: a connector with a wrong class stays Ready.

@@ -28,6 +28,12 @@ pub(crate) fn pod_path(pod: &str) -> String {
     format!("/api/v1/namespaces/default/pods/{pod}")
 }
 
+/// Whether the Secret [`COPIES`] has a file with this value.
+pub(crate) fn has_copy(copies: &Value, value: &str) -> bool {
+    let mut files = copies["data"].as_object().into_iter().flatten();
+    files.any(|(name, _)| entry(copies, name).unwrap().contains(value))
+}
+
 /// A clock that follows the virtual time of this thread's test.
 pub(crate) fn now() -> Timestamp {
     thread_local!(static BEGIN: Instant = Instant::now());
@@ -154,6 +160,15 @@ impl MemoryWorkers {
         }
     }
 
+    /// Whether the pod of any worker has a file with this value.
+    pub(crate) fn holds(&self, value: &str) -> bool {
+        let state = self.0.lock();
+        state
+            .processes
+            .values()
+            .any(|it| has_copy(&it.files.0, value))
+    }
+
     /// A value of a connector's config, as its task gets it.
     pub(crate) fn resolved(&self, name: &str, key: &str) -> Option<String> {
         let state = self.0.lock();
@@ -243,7 +258,7 @@ impl State {
             ["restart", _] => (connector.failure, connector.has_failed_itself) = (None, false),
             ["resume"] => "RUNNING".clone_into(&mut connector.target),
             ["pause"] => "PAUSED".clone_into(&mut connector.target),
-            ["stop"] => "STOPPED".clone_into(&mut connector.target),
+            ["stop"] => (connector.target, connector.failure) = ("STOPPED".to_owned(), None),
             _ => panic!("Connect has no {}", call.path),
         }
         Ok((200, Value::Null))
@@ -261,6 +276,7 @@ impl State {
                 it.worker.clone_from(&serving[0]);
             }
             let process = self.processes.get(&it.worker).filter(|it| it.serves());
+            let process = process.filter(|_| it.target != "STOPPED");
             if process.is_some_and(|own| own.resolve(&it.config.to_string()).contains("${odradek"))
             {
                 it.failure = Some("ConfigException: Could not read properties".to_owned());
