@@ -28,8 +28,8 @@ const THROTTLE_MIBPS: u32 = 100;
 /// A start counts as recent for this long, because the user's clock may differ from the node's.
 const RECENT: SignedDuration = SignedDuration::from_mins(5);
 
-/// Kubernetes does not end the tool when `kubectl exec` ends. So the tool begins all moves at once,
-/// and has none left to begin after `--cancel`. The throttle limits their rate.
+/// Kubernetes does not end the tool when `kubectl exec` ends. So the tool begins all reassignments
+/// at once, and has none left to begin after `--cancel`. The throttle limits their rate.
 const ALL_AT_ONCE: &str = "--concurrent-moves=65535";
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
@@ -39,7 +39,7 @@ pub(crate) struct Options {
     /// Carry out the plan, and wait until it is complete.
     #[arg(long)]
     execute: bool,
-    /// Cancel all moves of partitions, and remove their throttles.
+    /// Cancel all reassignments, and remove their throttles.
     #[arg(long, conflicts_with_all = ["execute", "topic", "throttle_mibps", "by"])]
     cancel: bool,
     /// Move only these topics: a name, a list of names, or a regular expression.
@@ -112,14 +112,14 @@ pub(crate) fn run(
     let plan = tools.output("rebalance", &[&arguments[..], &["--json"]].concat())?;
     let plan: Plan = serde_json::from_str(&plan).context("read the plan")?;
     // The tool plans again, and may choose other partitions when their sizes have changed. So only
-    // the sum is printed here, and the moves are printed at the end.
+    // the sum is printed here, and the reassignments are printed at the end.
     output::line(&plan.summary);
     if plan.moves + plan.moving == 0 {
         return Ok(());
     }
     await_settled(kubectl, cluster, &brokers, settle).context("nothing was moved")?;
     arguments.extend(["--execute", ALL_AT_ONCE]);
-    output::line("The moves begin. They continue after Ctrl-C; --cancel ends them.");
+    output::line("The reassignments begin. They continue after Ctrl-C; --cancel ends them.");
     conclude(with_progress(tools, &arguments)?)
 }
 

@@ -10,8 +10,8 @@ use odradek_client::{
 };
 use odradek_placement::LeaderRacks;
 
-/// The maximum number of partitions of a cluster that move at the same time. Each move takes disk
-/// and network capacity from clients.
+/// The maximum number of partitions of a cluster that move at the same time. Each reassignment
+/// takes disk and network capacity from clients.
 pub const MOVES_AT_ONCE: usize = 20;
 
 /// The key of the number of replicas that must have a record before it is acknowledged.

@@ -34,13 +34,13 @@ pub struct Access {
     pub server_name: String,
     /// The operator's client certificate. It is never stored.
     pub identity: Identity,
-    /// The authority that issues the certificates of users. Its bundle is what clients trust, so it
-    /// also has the roots of an own authority and of cert-manager's issuers.
+    /// The CA that issues the certificates of users. Its bundle is what clients trust, so it
+    /// also has the roots of an own CA and of cert-manager's issuers.
     pub authority: Authority,
     /// The content of the CA's Secret, in case somebody deletes or edits it. `None` if the Secret
     /// is unusable: then [`Self::authority`] has no key.
     pub stored_authority: Option<Issued>,
-    /// The listeners with a `certificateIssuer` whose authority is in that bundle.
+    /// The listeners with a `certificateIssuer` whose CA is in that bundle.
     pub private_issuers: BTreeSet<String>,
     /// The listeners and the ACLs that clients find.
     pub served: Served,

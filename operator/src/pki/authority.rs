@@ -1,8 +1,8 @@
-//! The private certificate authority of one cluster. All keys are ECDSA P-256.
+//! The private CA of one cluster. All keys are ECDSA P-256.
 //!
-//! Invariant: peers on both sides of a renewal of the authority accept each other. The old
-//! authority signs the new one (a cross-certificate, RFC 5280 section 3.2), each new certificate
-//! carries that signature, and the new bundle contains the old authority. So Secrets may reach
+//! Invariant: peers on both sides of a renewal of the CA accept each other. The old
+//! CA signs the new one (a cross-certificate, RFC 5280 section 3.2), each new certificate
+//! carries that signature, and the new bundle contains the old CA. So Secrets may reach
 //! brokers and clients in any order.
 
 use std::time::Duration;
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use super::x509::Certificate;
 
-/// How long an authority is valid: ten years.
+/// How long a CA is valid: ten years.
 pub const AUTHORITY_VALIDITY: Duration = Duration::from_hours(10 * 365 * 24);
 
 /// The subject of [`Subject::Brokers`], as the brokers print it.
@@ -28,7 +28,7 @@ pub const OPERATOR_SUBJECT: &str = "CN=operator,O=odradek";
 /// Certificates are valid this long before they are issued, because clocks differ.
 pub(super) const CLOCK_SKEW: Duration = Duration::from_hours(1);
 
-/// How many earlier authorities stay trusted. Each one makes every handshake longer.
+/// How many earlier CAs stay trusted. Each one makes every handshake longer.
 const PREDECESSORS_MAX: usize = 2;
 
 /// A private key with its certificates, all in PEM.
@@ -36,9 +36,9 @@ const PREDECESSORS_MAX: usize = 2;
 pub struct Identity {
     /// The private key, in PKCS#8.
     pub key: Secret,
-    /// The certificate of the key, and then the cross-certificates of the authority.
+    /// The certificate of the key, and then the cross-certificates of the CA.
     pub chain: String,
-    /// The trusted authorities, the newest first.
+    /// The trusted CAs, the newest first.
     pub bundle: String,
 }
 
@@ -71,12 +71,12 @@ pub enum Subject {
     User(String),
 }
 
-/// A certificate authority. Its methods fail if its key is corrupt, or a host name is not ASCII.
+/// A CA. Its methods fail if its key is corrupt, or a host name is not ASCII.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Authority(pub Identity);
 
 impl Authority {
-    /// A new authority that nobody trusts yet.
+    /// A new CA that nobody trusts yet.
     pub fn new(now: Timestamp) -> Result<Self, Error> {
         let key = KeyPair::generate()?;
         let certificate = authority_parameters(&key, now).self_signed(&key)?.pem();
@@ -87,7 +87,7 @@ impl Authority {
         }))
     }
 
-    /// A new authority that is signed by this one.
+    /// A new CA that is signed by this one.
     pub fn successor(&self, now: Timestamp) -> Result<Self, Error> {
         let Self(mut next) = Self::new(now)?;
         let key = KeyPair::from_pem(next.key.reveal())?;
@@ -193,7 +193,7 @@ fn first(pem: &str) -> Option<Certificate> {
     Certificate::read_all(pem)?.into_iter().next()
 }
 
-/// The name of an authority follows from its key. So no two authorities have the same name, and
+/// The name of a CA follows from its key. So no two CAs have the same name, and
 /// signing needs no parser for certificates.
 pub(super) fn authority_parameters(key: &KeyPair, now: Timestamp) -> CertificateParams {
     let name = format!("authority {}", fingerprint(key));

@@ -1,10 +1,10 @@
 //! The certificates that the operator issues. No I/O; time is a parameter.
 //!
-//! - [`authority`]: the private authority of a cluster, which also signs its own successor
+//! - [`authority`]: the private CA of a cluster, which also signs its own successor
 //! - [`renewal`]: keeps a certificate in a Secret, and decides when it is replaced
 //! - `x509`: reads the certificates of others
-//! - [`own_authority`]: an authority that the user brings
-//! - `rotation`: the way from one own authority to the next
+//! - [`own_authority`]: a CA that the user brings
+//! - `rotation`: the way from one own CA to the next
 //! - `register`, `crl`: the certificates of users, and the lists of the revoked ones
 
 pub mod authority;

@@ -1,7 +1,7 @@
-//! A certificate authority that the user brings, in a Secret.
+//! A CA that the user brings, in a Secret.
 //!
 //! Invariant: it signs only certificates for servers, which the listeners for clients present.
-//! Other people get certificates from such an authority too, so brokers and the operator never
+//! Other people get certificates from such a CA too, so brokers and the operator never
 //! trust it. And a KafkaUser must not get a certificate that other systems of the company accept.
 
 use std::{sync::Arc, time::Duration};
@@ -74,7 +74,7 @@ pub enum UnusableAuthority {
     /// A certificate of the chain is not valid yet.
     #[error("the validity of \"{0}\" begins only at {1}: wait, or use another certificate")]
     Early(String, Timestamp),
-    /// The authority's certificates would not be accepted.
+    /// The CA's certificates would not be accepted.
     #[error(
         "clients would refuse its certificate for the brokers ({0}): the chain must have valid \
          signatures without SHA-1, and must allow server certificates with the listeners' hosts"
@@ -83,12 +83,12 @@ pub enum UnusableAuthority {
     /// The certificate cannot be made.
     #[error("no certificate can be made ({0}): check the hosts of the listeners")]
     Parameters(#[from] rcgen::Error),
-    /// A part of the authority's certificate cannot be copied.
+    /// A part of the CA's certificate cannot be copied.
     #[error("its certificate cannot be encoded ({0}): use another certificate")]
     Encoding(#[from] der::Error),
 }
 
-/// A usable authority.
+/// A usable CA.
 #[derive(Debug)]
 pub struct OwnAuthority {
     key: Arc<dyn SigningKey>,
@@ -139,7 +139,7 @@ impl OwnAuthority {
     }
 
     /// A new key with a certificate for these hosts. It expires `validity` after `now`, or with the
-    /// authority. The bundle of the result is the root.
+    /// CA. The bundle of the result is the root.
     pub fn issue(
         &self,
         hosts: &[String],
@@ -171,7 +171,7 @@ impl OwnAuthority {
     }
 
     /// Replaces the issuer and the signature of a certificate. The issuer must be an exact copy of
-    /// the authority's subject, and rcgen cannot write a name such as `DC=corp,DC=example`.
+    /// the CA's subject, and rcgen cannot write a name such as `DC=corp,DC=example`.
     fn sign(
         &self,
         draft: &[u8],

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{crd::security::Certificates, kubernetes::secret};
 
-/// The entry of Secrets and ConfigMaps with the trusted authorities.
+/// The entry of Secrets and ConfigMaps with the trusted CAs.
 pub const BUNDLE: &str = "ca.crt";
 pub(crate) const CHAIN: &str = "tls.crt";
 pub(crate) const KEY: &str = "tls.key";
@@ -49,7 +49,7 @@ pub struct Issued {
 struct Record {
     at: Timestamp,
     until: Timestamp,
-    /// `None` for an authority.
+    /// `None` for a CA.
     to: Option<Subject>,
 }
 
@@ -75,8 +75,8 @@ impl Renewal {
         self.now
     }
 
-    /// The authority in a Secret, its successor if it is due, or a new one if there is no Secret.
-    /// A corrupt Secret is an error, because clients would not trust a new authority.
+    /// The CA in a Secret, its successor if it is due, or a new one if there is no Secret.
+    /// A corrupt Secret is an error, because clients would not trust a new CA.
     pub fn authority(&self, secret: Option<&Value>) -> Result<Issued, Error> {
         let old = secret.map(|it| stored_authority(it).ok_or(Error::CouldNotParseKeyPair));
         let Authority(identity) = match (old.transpose()?, self.not_due(secret)) {
@@ -88,7 +88,7 @@ impl Renewal {
     }
 
     /// The certificate in a Secret. Issues a new one if the stored one is missing or due, or has
-    /// another authority, subject or validity.
+    /// another CA, subject or validity.
     pub fn certificate(
         &self,
         secret: Option<&Value>,
@@ -108,7 +108,7 @@ impl Renewal {
         Ok(self.issued(identity, Some(subject), self.validity))
     }
 
-    /// The time until a certificate or an authority is replaced; zero if it is due.
+    /// The time until a certificate or a CA is replaced; zero if it is due.
     pub fn due_in(&self, issued: &Issued) -> Duration {
         let Record { at, to, .. } = &issued.record;
         let since_issue = |time: Timestamp| Duration::try_from(time.duration_since(*at)).ok();

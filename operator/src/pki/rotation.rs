@@ -1,8 +1,8 @@
-//! Chooses the certificate that listeners present in a cluster with an own authority.
+//! Chooses the certificate that listeners present in a cluster with an own CA.
 //!
 //! Invariant: a root is in the clients' `ca.crt` for the whole trust period before listeners
-//! present a certificate of it, and stays there after they have stopped. Whenever the own authority
-//! cannot or may not issue, and its last certificate ends, the cluster's private authority issues.
+//! present a certificate of it, and stays there after they have stopped. Whenever the own CA
+//! cannot or may not issue, and its last certificate ends, the cluster's private CA issues.
 //! That one is always in `ca.crt`.
 
 use std::time::Duration;
@@ -32,10 +32,10 @@ pub(crate) struct Presented {
 struct Record {
     at: Timestamp,
     until: Timestamp,
-    /// The specified validity. `until` is earlier if the authority expires first.
+    /// The specified validity. `until` is earlier if the CA expires first.
     validity_seconds: u64,
     hosts: Vec<String>,
-    /// Whether an own authority has issued the certificate, and not the private one.
+    /// Whether an own CA has issued the certificate, and not the private one.
     is_own: bool,
     /// The root that waits for the end of its trust period.
     next: Option<Root>,
@@ -61,7 +61,7 @@ pub(crate) struct Rotation<'a> {
 }
 
 impl Rotation<'_> {
-    /// A new certificate of the own authority. It may not be presented yet.
+    /// A new certificate of the own CA. It may not be presented yet.
     pub(crate) fn candidate(&self, own: &OwnAuthority) -> Result<Presented, UnusableAuthority> {
         let identity = own.issue(self.hosts, self.renewal.now, self.renewal.validity)?;
         let mut candidate = self.issued(identity, true);
@@ -188,12 +188,12 @@ impl Presented {
         renewal::document(&self.identity, &self.record)
     }
 
-    /// The root of the certificate, if an own authority has issued it.
+    /// The root of the certificate, if an own CA has issued it.
     pub(crate) fn root(&self) -> Option<&String> {
         self.record.is_own.then_some(&self.identity.bundle)
     }
 
-    /// The roots that clients must trust beside the private authority.
+    /// The roots that clients must trust beside the private CA.
     pub(crate) fn roots(&self) -> impl Iterator<Item = &String> {
         let others = self.record.next.iter().chain(&self.record.previous);
         self.root().into_iter().chain(others.map(|it| &it.pem))

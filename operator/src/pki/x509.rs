@@ -75,7 +75,7 @@ impl Certificate {
         Some(extension.ok()??.1.0.as_bytes().to_vec())
     }
 
-    /// Whether it names `other` as its issuer. Successive authorities often have the same name.
+    /// Whether it names `other` as its issuer. Successive CAs often have the same name.
     pub(super) fn is_issued_by(&self, other: &Self) -> bool {
         let extension = self.fields().get_extension::<AuthorityKeyIdentifier>();
         let named = extension.ok().flatten();

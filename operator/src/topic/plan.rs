@@ -366,7 +366,7 @@ fn postponed(declared: &Declared) -> TopicStep {
     }
 }
 
-/// A move ends by itself only while its brokers run.
+/// A reassignment ends by itself only while its brokers run.
 fn wait_for_moves(existing: &Existing) -> TopicStep {
     let partition = |at: &TopicPartition| {
         let topic = existing.topics.get(&*at.topic)?;
@@ -423,7 +423,8 @@ fn too_few_brokers(error: TooFewBrokers, all: usize) -> TopicStep {
     TopicStep::stall("TooFewBrokers", message)
 }
 
-/// The configs of a topic that its resource defines. A throttle belongs to the move that set it.
+/// The configs of a topic that its resource defines. A throttle belongs to the reassignment that
+/// set it.
 fn own_config<'a>(
     name: &str,
     existing: &'a Existing,

@@ -1,7 +1,7 @@
 //! Decides when the topics of deleted KafkaTopics are due. Pure.
 //!
 //! A deletion is *observed* until the quiet period ends, and then *pending* until its grace period
-//! ends. Invariant: a confirmation covers exactly the deletions that its token was made from.
+//! ends. Invariant: an acknowledgement covers exactly the deletions that its token was made from.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -131,8 +131,8 @@ impl Queue {
         self.observed.keys().map(|key| key.0.clone()).collect()
     }
 
-    /// Notes that Strimzi is installed. The observed deletions then need a confirmation, also if
-    /// Strimzi is removed next.
+    /// Notes that Strimzi is installed. The observed deletions then need an acknowledgement, also
+    /// if Strimzi is removed next.
     pub(super) fn mark_ambiguous(&mut self) {
         for observed in self.observed.values_mut() {
             observed.deletion.is_ambiguous = true;
@@ -192,7 +192,7 @@ impl Queue {
         topics
     }
 
-    /// Names the deletions that wait for a confirmation; `None` if there are none.
+    /// Names the deletions that wait for an acknowledgement; `None` if there are none.
     pub(super) fn token(&self) -> Option<String> {
         let held = self.pending().filter(|it| it.needs_confirmation());
         let held: Vec<_> = held.map(|it| (&it.deletion.id, &it.deletion.uid)).collect();

@@ -130,8 +130,8 @@ impl Resources {
         state
     }
 
-    /// Whether a cluster has a new specification, confirmation or condition since its topics were
-    /// last reconciled. Never before the list of resources is complete.
+    /// Whether a cluster has a new specification, acknowledgement or condition since its topics
+    /// were last reconciled. Never before the list of resources is complete.
     pub fn is_outdated(&self, key: &Key, cluster: &KafkaCluster) -> bool {
         let version = |it: &KafkaCluster| {
             let confirmation = it.annotations().get(CONFIRMATION).cloned();

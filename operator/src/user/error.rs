@@ -74,8 +74,8 @@ pub enum UserError {
     /// `spec.passwordSecret` gives no password.
     #[error(transparent)]
     Password(#[from] PasswordError),
-    /// The certificate authority cannot sign.
-    #[error("issue a certificate: {0}; ask the cluster's owner to repair its authority")]
+    /// The CA cannot sign.
+    #[error("issue a certificate: {0}; ask the cluster's owner to repair its CA")]
     Certificate(#[from] rcgen::Error),
 }
 

@@ -1,4 +1,4 @@
-//! Users and platforms add to the pods, claims and Services of a running cluster.
+//! Users and platforms add to the pods, PVCs and Services of a running cluster.
 
 use serde_json::{Value, json};
 

@@ -29,7 +29,7 @@ pub(crate) const CORE: &str = "/api/v1/namespaces/default";
 /// The time at which a [`World`] is created.
 pub(crate) const BEGIN: &str = "2026-01-01T00:00:00Z";
 
-/// A root authority that signs any subject.
+/// A root CA that signs any subject.
 pub(crate) struct Company(CertifiedIssuer<'static, KeyPair>);
 
 impl Company {
@@ -61,7 +61,7 @@ impl Company {
         parameters.signed_by(&self.0).unwrap().pem().unwrap()
     }
 
-    /// The authority itself, with its key.
+    /// The CA itself, with its key.
     pub(crate) fn authority(&self) -> Identity {
         Identity {
             key: self.0.key().serialize_pem().into(),
@@ -179,7 +179,7 @@ impl TimeProvider for Clock {
 pub(crate) struct Dial<'a> {
     pub(crate) server: &'a Identity,
     pub(crate) host: &'a str,
-    /// The authorities that the client trusts.
+    /// The CAs that the client trusts.
     pub(crate) trusted: &'a str,
     pub(crate) client: Option<&'a Identity>,
     pub(crate) at: &'a str,

@@ -26,7 +26,7 @@ fn with_tokens() -> Value {
     }]})
 }
 
-/// Stores the provider's authority in one entry with its key, as some tools write it.
+/// Stores the provider's CA in one entry with its key, as some tools write it.
 fn put_provider(world: &World, provider: &Company) {
     let text = format!("{}{}", provider.authority().key.reveal(), provider.root());
     let data = json!({ "all.pem": encode(&text) });

@@ -18,7 +18,7 @@ pub(crate) struct Load {
     /// The traffic of the first so many partitions is unknown.
     pub(crate) unmeasured: i32,
     pub(crate) file_systems: BTreeMap<i32, FileSystem>,
-    /// Whether a move that copies a replica lasts until a test ends it.
+    /// Whether a reassignment that copies a replica lasts until a test ends it.
     pub(crate) copies_slowly: bool,
     /// The earlier replicas of partitions that were copied slowly.
     pub(crate) origins: BTreeMap<TopicPartition, Vec<i32>>,

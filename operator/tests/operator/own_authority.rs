@@ -1,4 +1,4 @@
-//! A certificate authority that the user brings: its formats, its mistakes, and its rotation.
+//! A CA that the user brings: its formats, its mistakes, and its rotation.
 #![allow(clippy::unwrap_used)]
 
 use std::{cell::Cell, fs, time::Duration};
@@ -19,7 +19,7 @@ use super::{
     world::World,
 };
 
-/// A time at which the authorities of the folder `authorities` are valid.
+/// A time at which the CAs of the folder `authorities` are valid.
 const LATER: &str = "2070-01-01T00:00:00Z";
 const BROKER: &str = "demo-broker-1.demo-brokers.default.svc";
 
@@ -138,7 +138,7 @@ fn specification(certificates: Value) -> Value {
     spec
 }
 
-/// A cluster that has had this authority from its first day.
+/// A cluster that has had this CA from its first day.
 async fn world_of(company: &Company) -> World {
     let world = World {
         server: ApiServer::default(),

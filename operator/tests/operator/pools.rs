@@ -298,7 +298,7 @@ async fn retained_claims_keep_their_ids_and_a_manifest_without_their_pool_starts
     assert_eq!(pod_ids(&world), before);
 }
 
-/// Gives each claim a PV. Returns their paths.
+/// Gives each PVC a PV. Returns their paths.
 fn provision(world: &World) -> Vec<String> {
     let claims = world.server.select(|it| it.starts_with(CLAIMS));
     let volumes = claims.values().map(|claim| {

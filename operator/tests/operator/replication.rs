@@ -69,11 +69,11 @@ pub(crate) struct Replicated {
     pub(crate) lost_zone: Option<&'static str>,
     /// A broker that copies nothing, and is in sync only where it is alone.
     pub(crate) lagging: Option<i32>,
-    /// The uids of the claims that have all records, by partition.
+    /// The uids of the PVCs that have all records, by partition.
     copies: BTreeMap<i32, BTreeSet<String>>,
-    /// The zone of each volume, by the uid of its claim.
+    /// The zone of each volume, by the uid of its PVC.
     zones: BTreeMap<String, Value>,
-    /// The brokers whose claims the operator has deleted, in order.
+    /// The brokers whose PVCs the operator has deleted, in order.
     pub(crate) released: Vec<i32>,
 }
 
@@ -115,7 +115,7 @@ impl Replicated {
         pod.unwrap_or_default()
     }
 
-    /// The claim of a broker, or null.
+    /// The PVC of a broker, or null.
     pub(crate) fn claim(&self, id: i32) -> Value {
         let claim = self.world.server.get(&self.claim_path(id));
         claim.unwrap_or_default()

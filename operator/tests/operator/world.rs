@@ -52,7 +52,7 @@ impl World {
         format!("/api/v1/namespaces/default/pods/demo-broker-{id}")
     }
 
-    /// The path of a broker's volume claim, in a cluster without zones.
+    /// The path of a broker's PVC, in a cluster without zones.
     pub(crate) fn claim(id: usize) -> String {
         format!("/api/v1/namespaces/default/persistentvolumeclaims/data-demo-broker-{id}")
     }

@@ -42,7 +42,8 @@ fn execute_shows_the_sum_first_and_then_the_moves_that_were_made() {
     let fake = uneven();
     let run = fake.run("rebalance demo --execute --topic=--cancel --throttle-mibps 1");
     let expected = format!(
-        "1 partition changes.\nThe moves begin. They continue after Ctrl-C; --cancel ends them.\n\
+        "1 partition changes.\n\
+         The reassignments begin. They continue after Ctrl-C; --cancel ends them.\n\
          {PLAN}All partitions are in place.\n"
     );
     assert_eq!((run.code, run.printed), (0, expected));

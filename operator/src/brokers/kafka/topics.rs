@@ -32,7 +32,7 @@ pub(crate) async fn read(admin: &Admin, topics: &[String]) -> Result<Existing, E
         .collect();
     let brokers = cluster.brokers.into_values();
     // Topics list the old and the new replicas of a moving partition. Reassignments are listed
-    // before and after the topics, to see a move that ends or begins in between.
+    // before and after the topics, to see a reassignment that ends or begins in between.
     let mut moves = admin.list_reassignments(None).await?;
     let mut listed = admin.list_topics().await?;
     let present = admin.list_reassignments(None).await?;

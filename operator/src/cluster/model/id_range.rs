@@ -13,7 +13,7 @@ use super::{metadata::Texts, names::Names};
 use crate::crd::pool::{IdRange, MAIN};
 
 /// The annotation with the zones of a range. On a StatefulSet these are the zones in which the
-/// nodes should be. On a volume claim, the entry of its node is the zone of the volume.
+/// nodes should be. On a PVC, the entry of its node is the zone of the volume.
 pub const ZONES: &str = "kafka.odradek.io/zones";
 
 /// The annotation with the rest of a range. The main pool's range from id 0 needs none.

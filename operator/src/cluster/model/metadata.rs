@@ -1,4 +1,4 @@
-//! The labels and annotations that users give to pods, claims and Services. Pure.
+//! The labels and annotations that users give to pods, PVCs and Services. Pure.
 //!
 //! Invariant: a [`UserMetadata`] has only keys and values that Kubernetes accepts, and none that
 //! the operator or Kubernetes' controllers depend on.
@@ -20,8 +20,8 @@ pub type Texts = BTreeMap<String, String>;
 /// The annotation that names the container for `kubectl exec` and `kubectl logs`.
 pub(crate) const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 
-/// The options that keep Argo CD from a claim. It may take a claim for a part of an application,
-/// because a claim has the label `app.kubernetes.io/instance` and no owner.
+/// The options that keep Argo CD from a PVC. It may take a PVC for a part of an application,
+/// because a PVC has the label `app.kubernetes.io/instance` and no owner.
 const ARGO_CD_OPTIONS: [(&str, &[&str]); 2] = [
     (
         "argocd.argoproj.io/sync-options",
@@ -128,7 +128,7 @@ impl UserMetadata {
         listed
     }
 
-    /// The metadata of a claim that has the annotations `present`. Options for Argo CD that a
+    /// The metadata of a PVC that has the annotations `present`. Options for Argo CD that a
     /// person has added stay, unless they contradict the operator's.
     #[must_use]
     pub(crate) fn for_claim(&self, present: &Texts) -> Self {

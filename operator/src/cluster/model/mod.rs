@@ -2,7 +2,7 @@
 //!
 //! - [`validate`]: finds errors in a specification that the API server's rules cannot find
 //! - `cipher_suites`, `quantities`, `reserved_keys`, `storage_checks`: the checks of single fields
-//! - [`additions`], [`metadata`]: what users add to pods, claims and Services
+//! - [`additions`], [`metadata`]: what users add to pods, PVCs and Services
 //! - [`names`], [`zones`]: the names of objects, and the zone of each broker
 //! - [`pools`], `pool_checks`: the node pools, and their mistakes
 //! - [`id_range`], [`roster`]: the ids of pods, and the nodes that have pods
@@ -20,7 +20,7 @@
 //! - [`isolation`]: keeps a copy of a cluster away from its original
 //! - [`voters`]: the brokers that vote on the metadata
 //! - [`discard`]: the volumes that a person has given up
-//! - [`task`]: the current task of each broker, stored in its volume claim
+//! - [`task`]: the current task of each broker, stored in its PVC
 //! - [`activity`]: the progress of work on the brokers
 //! - [`obstacle`]: why something is not done
 

@@ -8,7 +8,7 @@ use crate::{crd::pool::MAIN, kubernetes::manifest::Kind};
 
 /// The label that every object of a cluster has, with the cluster's name.
 pub const CLUSTER: &str = "kafka.odradek.io/cluster";
-/// The label of pods and claims with the name of their StatefulSet.
+/// The label of pods and PVCs with the name of their StatefulSet.
 pub const SET: &str = "kafka.odradek.io/set";
 
 /// The annotation of pods whose change makes the kubelet update their mounted Secrets.
@@ -85,7 +85,7 @@ impl Names {
         objects
     }
 
-    /// The Secret with the certificate authority, and the ConfigMap with its public part.
+    /// The Secret with the CA, and the ConfigMap with its public part.
     pub fn authority(&self) -> String {
         format!("{}-ca", self.bootstrap())
     }
@@ -100,7 +100,7 @@ impl Names {
         format!("{}-certificate", self.brokers())
     }
 
-    /// The Secret with the listeners' certificate, in a cluster with an own authority.
+    /// The Secret with the listeners' certificate, in a cluster with an own CA.
     pub fn listeners_certificate(&self) -> String {
         format!("{}-certificate", self.bootstrap())
     }

@@ -172,7 +172,7 @@ impl Network {
     }
 
     /// Sets `certificate_secret` of the listeners whose certificate comes from cert-manager or from
-    /// an own authority. For a broker these Secrets are like any other.
+    /// an own CA. For a broker these Secrets are like any other.
     pub fn name_certificate_secrets(&mut self, names: &Names, certificates: &Certificates) {
         for listener in &mut self.listeners {
             if listener.certificate_issuer.is_some() {

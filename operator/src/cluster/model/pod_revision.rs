@@ -376,7 +376,7 @@ impl Startup {
         self.bucket().or_else(|| self.relay_bucket())
     }
 
-    /// Notes the fingerprint of the bucket's authorities, so that new ones restart the brokers.
+    /// Notes the fingerprint of the bucket's CAs, so that new ones restart the brokers.
     pub fn set_bucket_authorities(&mut self, fingerprint: Option<String>) {
         self.specified.bucket_authorities = fingerprint;
     }

@@ -31,7 +31,7 @@ const PINNING: [&str; 10] = [
 pub struct StorageClass {
     /// Its name.
     pub name: String,
-    /// Whether a claim gets its volume before its pod has a node.
+    /// Whether a PVC gets its volume before its pod has a node.
     pub binds_immediately: bool,
     /// Whether its volumes may grow.
     pub can_expand: bool,

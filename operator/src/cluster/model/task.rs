@@ -1,4 +1,4 @@
-//! The operator's task for each broker, stored in the broker's volume claim. Pure.
+//! The operator's task for each broker, stored in the broker's PVC. Pure.
 //!
 //! A task is stored before the broker gets any order, and removed after the broker was told that
 //! the task is over. So a killed operator leaves no broker drained, and a broker that a person has
@@ -7,7 +7,7 @@
 use k8s_openapi::jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// The annotation of a volume claim with the [`Task`] of its broker.
+/// The annotation of a PVC with the [`Task`] of its broker.
 pub const TASK: &str = "kafka.odradek.io/task";
 
 /// The scheduling gate that keeps the new pod of a broker from starting during [`Task::Release`].
@@ -25,7 +25,7 @@ pub enum Task {
     /// It needs a volume in another zone or of another class. It gives away its leaderships, and
     /// the partitions that depend on it.
     Replace,
-    /// It is stopped and stays so, until its volume claim is deleted or it is needed again.
+    /// It is stopped and stays so, until its PVC is deleted or it is needed again.
     Release,
     /// Its partitions move away, because the cluster is scaled down.
     Leave,
@@ -40,7 +40,7 @@ impl Task {
     }
 }
 
-/// The annotation of a volume claim with its [`Incident`].
+/// The annotation of a PVC with its [`Incident`].
 pub const INCIDENT: &str = "kafka.odradek.io/incident";
 
 /// A damage of a volume that the operator has seen.

@@ -67,7 +67,7 @@ pub struct ValidCluster {
     pub pod_monitor: bool,
     /// How Prometheus scrapes the brokers.
     pub metrics: Metrics,
-    /// The user's additions to pods, claims and Services.
+    /// The user's additions to pods, PVCs and Services.
     pub additions: Additions,
     /// The same for each pool, by its name.
     pub pool_additions: BTreeMap<String, Additions>,

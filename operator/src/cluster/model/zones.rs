@@ -261,7 +261,7 @@ impl Layout {
         self.ranges.iter().find_map(|it| it.id_of(names, pod))
     }
 
-    /// The merge patch for the annotations of a pod's claim that stores its range.
+    /// The merge patch for the annotations of a pod's PVC that stores its range.
     pub fn claim_annotations(&self, names: &Names, pod: &str) -> Value {
         let Some(range) = self.range_of_pod(names, pod) else {
             return json!({});

@@ -24,7 +24,7 @@ pub(crate) struct Authorities {
     pub(crate) first_expiry: Option<Timestamp>,
 }
 
-/// Checks the Secrets. Returns the authorities, if the bucket in `field` has any.
+/// Checks the Secrets. Returns the CAs, if the bucket in `field` has any.
 pub(crate) async fn check(
     client: &Client,
     names: &Names,

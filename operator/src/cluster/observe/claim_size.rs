@@ -1,4 +1,4 @@
-//! The real size of a volume, and the progress of its growth, from the status of its claim.
+//! The real size of a volume, and the progress of its growth, from the status of its PVC.
 
 use serde_json::Value;
 
@@ -27,7 +27,7 @@ pub enum Resize {
 }
 
 impl Capacity {
-    /// Reads the `status` of a claim.
+    /// Reads the `status` of a PVC.
     pub fn new(status: &Value) -> Self {
         let condition = |type_: &str| {
             let mut conditions = status["conditions"].as_array().into_iter().flatten();

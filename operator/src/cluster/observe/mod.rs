@@ -6,7 +6,7 @@
 //! - [`members`]: which pods are brokers
 //! - [`nodes`], [`storage_class`]: where pods and volumes can be
 //! - `namespace`: the user and group ids that it assigns
-//! - `bucket_secrets`: the keys and the authorities of the bucket
+//! - `bucket_secrets`: the keys and the CAs of the bucket
 //! - [`addresses`]: how brokers are reached
 //! - `services`: a Service that is edited or deleted during a reconciliation
 //! - `broker_admin`: requests about single brokers

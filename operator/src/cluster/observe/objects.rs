@@ -34,7 +34,7 @@ use crate::{
     kubernetes::manifest::Kind,
 };
 
-/// The annotation of volume claims that keeps the [`Quorum`] of their cluster.
+/// The annotation of PVCs that keeps the [`Quorum`] of their cluster.
 pub const QUORUM: &str = "kafka.odradek.io/quorum";
 
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
@@ -46,7 +46,7 @@ pub struct Observed {
     pub objects: BTreeMap<(Kind, String), Value>,
     /// The StatefulSets, by name.
     pub sets: BTreeMap<String, Value>,
-    /// The brokers' volume claims by name, also those that an earlier cluster has left.
+    /// The brokers' PVCs by name, also those that an earlier cluster has left.
     pub claims: Vec<Claim>,
     /// The terminating PVCs. The PVCs of `endangered` brokers are also in `claims`.
     pub deleted_claims: Vec<Claim>,
@@ -92,7 +92,7 @@ impl Observed {
     }
 
     /// The stored layout: from the StatefulSets, and from the volumes that removed pools or an
-    /// earlier cluster of this name have left. Empty claims do not count.
+    /// earlier cluster of this name have left. Empty PVCs do not count.
     pub fn layout(&self) -> Option<Layout> {
         let of_sets = self.sets.values().filter_map(range_of_set);
         let of_claims = self.volumes().filter_map(Claim::range);
@@ -116,7 +116,7 @@ impl Observed {
         Roster::new(names, layout, pools, &present)
     }
 
-    /// The brokers that have a pod or a claim, or may get one in this reconciliation.
+    /// The brokers that have a pod or a PVC, or may get one in this reconciliation.
     pub fn broker_ids(&self, names: &Names, spec: &KafkaClusterSpec) -> BTreeSet<usize> {
         let pools = Pools::of(spec);
         let present = self.roster(names, &pools);
@@ -140,7 +140,7 @@ impl Observed {
             .map_or_else(|| Layout::of_new(pools, &[]), |it| it.with_pools(pools))
     }
 
-    /// The volume claim of a pod.
+    /// The PVC of a pod.
     pub fn claim(&self, pod: &str) -> Option<&Claim> {
         self.claims.iter().find(|claim| claim.pod == pod)
     }
@@ -161,13 +161,13 @@ impl Observed {
         claim.is_none_or(|claim| matches!(claim.task, Some(Task::Leave | Task::Left)))
     }
 
-    /// The claims that have a volume, and so perhaps records.
+    /// The PVCs that have a volume, and so perhaps records.
     pub fn volumes(&self) -> impl Iterator<Item = &Claim> {
         self.claims.iter().filter(|claim| claim.has_volume)
     }
 }
 
-/// The claim of one broker's volume.
+/// The PVC of one broker's volume.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Claim {
     /// Its name.
@@ -192,7 +192,7 @@ pub struct Claim {
     pub is_lost: bool,
     /// The last damage of its volume.
     pub incident: Option<Incident>,
-    /// Its uid. The next claim of the same name has another one.
+    /// Its uid. The next PVC of the same name has another one.
     pub uid: String,
     /// Its owner references.
     pub owners: Vec<OwnerReference>,
@@ -210,7 +210,7 @@ pub struct Claim {
     pub capacity: Capacity,
     /// The node for which the scheduler has requested its volume.
     pub first_node: Option<String>,
-    /// The `resourceVersion` that was read. A write with it fails if the claim has changed since.
+    /// The `resourceVersion` that was read. A write with it fails if the PVC has changed since.
     pub version: Option<String>,
 }
 
@@ -237,7 +237,7 @@ impl Claim {
     pub fn range(&self) -> Option<IdRange> {
         let rest = self.annotations.get(ID_RANGE).map(String::as_str);
         let range = IdRange::parse(self.zones.as_deref()?, rest)?;
-        // A claim of a pool that has lost an annotation must not pass for one of the main pool.
+        // A PVC of a pool that has lost an annotation must not pass for one of the main pool.
         (rest.is_some() || self.pod.rsplit('-').take(3).any(|it| it == range.pool)).then_some(range)
     }
 
@@ -258,7 +258,7 @@ impl Claim {
     }
 }
 
-/// Reads only the claims of a cluster.
+/// Reads only the PVCs of a cluster.
 pub async fn observe_claims(client: &Client, names: &Names) -> kube::Result<Observed> {
     let ours = ListParams::default().labels(&names.selector_text());
     Ok(with_claims(
@@ -339,7 +339,7 @@ pub async fn observe(client: &Client, names: &Names) -> kube::Result<Observed> {
     Ok(observed)
 }
 
-/// The range of a StatefulSet's ids. Nobody can edit the copy in the template of its claims.
+/// The range of a StatefulSet's ids. Nobody can edit the copy in the template of its PVCs.
 fn range_of_set(set: &Value) -> Option<IdRange> {
     let rest = annotation(&set["spec"]["volumeClaimTemplates"][0], ID_RANGE);
     IdRange::parse(
@@ -359,7 +359,7 @@ pub fn pods(client: &Client, names: &Names) -> Api<DynamicObject> {
     Api::namespaced_with(client.clone(), names.namespace(), &resource)
 }
 
-/// The volume claims in the namespace of a cluster.
+/// The PVCs in the namespace of a cluster.
 pub fn claims(client: &Client, names: &Names) -> Api<DynamicObject> {
     let resource = core_resource("PersistentVolumeClaim", "persistentvolumeclaims");
     Api::namespaced_with(client.clone(), names.namespace(), &resource)

@@ -8,7 +8,7 @@ use crate::{
     kubernetes::manifest::Kind,
 };
 
-/// The annotation of volume claims with the ids of the present and the wanted voters. A cluster
+/// The annotation of PVCs with the ids of the present and the wanted voters. A cluster
 /// that never had pools or added zones needs none.
 pub const VOTERS: &str = "kafka.odradek.io/voters";
 
@@ -17,7 +17,7 @@ pub(crate) fn of_claim(claim: &Claim) -> Option<BTreeSet<usize>> {
     serde_json::from_str(claim.annotations.get(VOTERS)?).ok()
 }
 
-/// The claims whose annotation is kept up to date.
+/// The PVCs whose annotation is kept up to date.
 pub(crate) fn carriers(observed: &Observed) -> impl Iterator<Item = &Claim> {
     observed
         .claims

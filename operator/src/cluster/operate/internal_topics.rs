@@ -87,7 +87,7 @@ pub(super) fn raised_min_in_sync(
         .collect()
 }
 
-/// How internal topics give up replicas. The brokers accept the moves after the `steps`.
+/// How internal topics give up replicas. The brokers accept the reassignments after the `steps`.
 #[derive(Debug, Default)]
 pub(super) struct Shrinking {
     pub(super) steps: BTreeMap<String, TopicStep>,

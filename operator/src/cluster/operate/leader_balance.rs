@@ -1,6 +1,6 @@
 //! Evens out the leaders after a scaling. Only the order of replicas changes.
 //!
-//! The write that ends such a task also marks the broker's claim, so a killed operator forgets
+//! The write that ends such a task also marks the broker's PVC, so a killed operator forgets
 //! nothing. At all other times the operator leaves preferred leaders as a person has set them.
 
 use std::collections::BTreeSet;
@@ -25,10 +25,10 @@ use crate::{
     kubernetes::events::warn,
 };
 
-/// The annotation of a volume claim whose broker has come, gone or got a new volume.
+/// The annotation of a PVC whose broker has come, gone or got a new volume.
 pub(super) const BALANCE_LEADERS: &str = "kafka.odradek.io/balance-leaders";
 
-/// Takes the next step, if a claim asks for it and all brokers serve.
+/// Takes the next step, if a PVC asks for it and all brokers serve.
 pub(super) async fn balance<B: Brokers>(input: &StageInput<'_, B>) -> Result<Report, WriteError> {
     let context = input.context;
     let observed = input.observed;

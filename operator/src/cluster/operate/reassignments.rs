@@ -220,7 +220,7 @@ mod tests {
                 existing.moving.insert(at);
             }
             assert!(existing.moving.len() <= MOVES_AT_ONCE);
-            // Half of the moves finish before the next reconciliation.
+            // Half of the reassignments finish before the next reconciliation.
             for _ in 0..existing.moving.len().div_ceil(2) {
                 existing.moving.pop_first();
             }

@@ -90,8 +90,8 @@ pub(crate) struct Objections {
     pub(crate) never_safe: Vec<String>,
 }
 
-/// The status message until a claim is read again.
-const CHANGED: &str = "the volume claims have just changed";
+/// The status message until a PVC is read again.
+const CHANGED: &str = "the PVCs have just changed";
 
 impl<'a, B: Brokers> Restart<'a, B> {
     pub(crate) const fn new(

@@ -1,7 +1,7 @@
 //! Restarts brokers for changed settings, one at a time. Each reconciliation takes one step.
 //!
 //! The StatefulSets store the new settings (`RolloutState`). Each pod has its own settings in an
-//! annotation (`STARTUP`). The volume claim of a drained broker records
+//! annotation (`STARTUP`). The PVC of a drained broker records
 //! that (`Task`). So all progress is stored in Kubernetes, and nothing is lost
 //! if the operator is killed.
 //!

@@ -5,7 +5,7 @@
 //! (`/v1/brokers/{id}/remove`). When every serving broker has confirmed twice that they are empty,
 //! they are unregistered. Their pods end after that. Their volumes stay.
 //!
-//! The volume claim of each broker stores its [`Task`], so another specification can revert
+//! The PVC of each broker stores its [`Task`], so another specification can revert
 //! the task at any time. The throttle is removed before the last task ends, so a killed operator
 //! leaves no throttle behind.
 
@@ -57,7 +57,7 @@ const REMOVING: &str = "RemovingBrokers";
 const CANNOT_REMOVE: &str = "CannotRemoveBroker";
 const MOVING: &str = "MovingPartitions";
 
-/// A broker with its volume claim.
+/// A broker with its PVC.
 #[derive(Debug, Clone, Copy)]
 struct Member<'a> {
     id: usize,
@@ -120,7 +120,7 @@ pub(crate) async fn scale<B: Brokers>(input: &StageInput<'_, B>) -> Result<Repor
 /// Checks and unregisters brokers before the StatefulSets shrink. Returns the nodes whose pods must
 /// stay, and why.
 ///
-/// The claims alone are no proof: a broker whose claim is deleted still has replicas, and a broker
+/// The PVCs alone are no proof: a broker whose PVC is deleted still has replicas, and a broker
 /// that has left and was started again may have new ones. Such brokers are ordered to leave here.
 pub(crate) async fn hold<B: Brokers>(
     context: &Context<B>,
@@ -332,7 +332,7 @@ impl<B: Brokers> Scaling<'_, B> {
             .filter(|it| it.claim.task != Some(Task::Leave))
         {
             if !self.assign(*member, Some(Task::Leave)).await? {
-                return Ok(activity("the volume claims have just changed").into());
+                return Ok(activity("the PVCs have just changed").into());
             }
             let note = format!(
                 "{} is leaving the cluster: its partitions move to other brokers",

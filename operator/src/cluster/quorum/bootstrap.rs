@@ -322,7 +322,7 @@ fn of_another_cluster(pod: &BrokerPod, known: &Quorum, ours: &Quorum) -> Obstacl
         message: format!(
             "{} has the volume of the Kafka cluster {}, and the other brokers belong to {}: \
              restore the original volume of this broker. If there are no records yet, delete the \
-             KafkaCluster and its volume claims, and apply the KafkaCluster again",
+             KafkaCluster and its PVCs, and apply the KafkaCluster again",
             pod.name, known.cluster_id, ours.cluster_id
         ),
         passes: false,

@@ -1,13 +1,13 @@
 //! Chooses the initial voters of a cluster's metadata quorum once, and stores them in the volume
-//! claims.
+//! PVCs.
 //!
 //! New brokers wait. Once all of them answer, their log directories are known, and the operator
-//! writes cluster id and voters to the volume claims before it tells any broker. If the operator is
+//! writes cluster id and voters to the PVCs before it tells any broker. If the operator is
 //! killed, the next one reads this list and sends it to the remaining brokers. A cluster that is
 //! deleted and applied again finds both beside its records.
 //!
 //! Two operators may decide at the same time: a frozen operator does not know that it is no longer
-//! the leader. Both write to the first claim first, with the version that they have read. The API
+//! the leader. Both write to the first PVC first, with the version that they have read. The API
 //! server refuses the second write, and that operator then reads the first decision.
 
 use serde_json::json;
@@ -51,7 +51,7 @@ pub struct QuorumState {
     pub refusal: Option<Obstacle>,
 }
 
-/// Decides on the quorum if there is none yet, and stores it in every volume claim.
+/// Decides on the quorum if there is none yet, and stores it in every PVC.
 pub async fn establish<B: Brokers>(
     context: &Context<B>,
     resource: &KafkaCluster,
@@ -71,7 +71,7 @@ pub async fn establish<B: Brokers>(
         return Ok(state);
     };
     if !remember(context, cluster, observed, quorum).await? {
-        let message = "the volume claims have just changed".to_owned();
+        let message = "the PVCs have just changed".to_owned();
         let since = (context.now)();
         return Ok(QuorumState {
             quorum: observed.quorum(),
@@ -136,7 +136,7 @@ async fn decide<B: Brokers>(
         // A terminating pod may belong to an earlier cluster of this name.
         let is_member = |pod: &&BrokerPod| pod.name == name && !pod.terminating;
         let pod = observed.pods.iter().find(is_member);
-        // Without a claim, the decision for this broker could not be stored.
+        // Without a PVC, the decision for this broker could not be stored.
         let pod = pod.filter(|pod| observed.claims.iter().any(|claim| claim.pod == pod.name));
         let running = pod.and_then(|pod| Some((pod, pod.running_since?, admin_address(pod)?)));
         let Some((pod, since, address)) = running else {
@@ -196,7 +196,7 @@ fn refuse_reset(resource: &KafkaCluster, names: &Names) -> Option<Obstacle> {
     (!discard::lists(resource, id)).then(|| Obstacle::permanent("AllVolumesLost", message))
 }
 
-/// Writes the quorum to the claims that have none. Returns whether all claims have one now. A claim
+/// Writes the quorum to the PVCs that have none. Returns whether all PVCs have one now. A PVC
 /// that has changed since it was read must be read again first.
 async fn remember<B>(
     context: &Context<B>,
@@ -207,7 +207,7 @@ async fn remember<B>(
     let text = json!(quorum).to_string();
     let layout = observed.layout().unwrap_or_default();
     for claim in observed.claims.iter().filter(|it| it.quorum.is_none()) {
-        // A claim that waited for its volume since an earlier cluster may name other zones.
+        // A PVC that waited for its volume since an earlier cluster may name other zones.
         let mut annotations = layout.claim_annotations(&cluster.names, &claim.pod);
         annotations[QUORUM] = text.as_str().into();
         let range = layout.range_of_pod(&cluster.names, &claim.pod);

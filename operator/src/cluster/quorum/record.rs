@@ -1,6 +1,6 @@
-//! Asks the quorum for its voters, and stores them in the volume claims.
+//! Asks the quorum for its voters, and stores them in the PVCs.
 //!
-//! Invariant: the claims name a node before it gets a vote. So a cluster that is deleted and
+//! Invariant: the PVCs name a node before it gets a vote. So a cluster that is deleted and
 //! applied again starts all its voters as controllers, also in the middle of a move.
 
 use std::collections::BTreeSet;
@@ -58,7 +58,7 @@ pub(crate) async fn survey<B: Brokers>(
     Voters::new(&cluster.roster, known)
 }
 
-/// Brings the claims up to date. Returns a wait if they must be read again before a vote changes.
+/// Brings the PVCs up to date. Returns a wait if they must be read again before a vote changes.
 pub(super) async fn store<B>(input: &StageInput<'_, B>) -> Result<Option<Obstacle>, WriteError> {
     let StageInput {
         context,
@@ -89,7 +89,7 @@ pub(super) async fn store<B>(input: &StageInput<'_, B>) -> Result<Option<Obstacl
     } else {
         "WaitingForBrokers"
     };
-    let message = "storing the voters in the volume claims";
+    let message = "storing the voters in the PVCs";
     Ok(Some(Obstacle::temporary(reason, message)))
 }
 

@@ -141,7 +141,7 @@ async fn merge(api: Api<DynamicObject>, name: &str, patch: &Value) -> kube::Resu
     Ok(())
 }
 
-/// Stores the task of a broker in its claim, or removes it. Returns `false` if the claim has
+/// Stores the task of a broker in its PVC, or removes it. Returns `false` if the PVC has
 /// changed since it was read: then all objects must be read again.
 pub(crate) async fn assign(
     client: &Client,
@@ -155,7 +155,7 @@ pub(crate) async fn assign(
     annotate(client, names, claim, &json!({ TASK: task })).await
 }
 
-/// Sets annotations of a claim, or removes those that are null. Returns `false` if the claim has
+/// Sets annotations of a PVC, or removes those that are null. Returns `false` if the PVC has
 /// changed since it was read.
 pub(crate) async fn annotate(
     client: &Client,

@@ -1,10 +1,10 @@
-//! Plans the labels and annotations of the volume claims that exist. Pure. The template of a
-//! StatefulSet reaches only new claims, and cannot change.
+//! Plans the labels and annotations of the PVCs that exist. Pure. The template of a
+//! StatefulSet reaches only new PVCs, and cannot change.
 
 use super::write::Write;
 use crate::cluster::{model::validate::ValidCluster, observe::objects::Observed};
 
-/// The writes for all claims of the specified pools, also for those of brokers that have left.
+/// The writes for all PVCs of the specified pools, also for those of brokers that have left.
 pub(crate) fn writes(cluster: &ValidCluster, observed: &Observed) -> Vec<Write> {
     let persistent = observed.claims.iter().filter(|it| !it.is_ephemeral());
     let writes = persistent.filter_map(|claim| {

@@ -1,6 +1,6 @@
 //! Decides which nodes have pods, and which StatefulSets exist. Pure.
 //!
-//! Invariant: a node with a volume keeps its pod until its claim says that it has left, also if its
+//! Invariant: a node with a volume keeps its pod until its PVC says that it has left, also if its
 //! whole pool is gone from the specification.
 
 use std::collections::BTreeSet;
@@ -68,7 +68,7 @@ pub(super) fn shortage(cluster: &ValidCluster, observed: &Observed) -> Option<Ob
         })
     })?;
     let message = format!(
-        "{message}. To start without the records, delete the KafkaCluster and all its volume claims"
+        "{message}. To start without the records, delete the KafkaCluster and all its PVCs"
     );
     Some(Obstacle::permanent("TooFewReplicas", message))
 }
@@ -90,7 +90,7 @@ fn is_retired(cluster: &ValidCluster, set: &NodeSet) -> bool {
         || cluster.roster.layout().rank(set.range.first_id).is_none()
 }
 
-/// The deletion of a retired StatefulSet whose pods are gone. It owns no claim.
+/// The deletion of a retired StatefulSet whose pods are gone. It owns no PVC.
 pub(super) fn deletion(
     cluster: &ValidCluster,
     observed: &Observed,

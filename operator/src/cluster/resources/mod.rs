@@ -15,9 +15,9 @@
 //! - [`build`]: the objects that the specification asks for
 //! - [`volumes`], `sizes`: how the volumes that exist differ from the specification
 //! - [`placement`]: the zones of a new cluster, and whether new volumes can be there
-//! - `claim_metadata`: the labels and annotations of the claims that exist
+//! - `claim_metadata`: the labels and annotations of the PVCs that exist
 //! - `relocation`: the zone and the class of each volume, and the zones of each StatefulSet
-//! - `recreate`: gives a StatefulSet another class for its claims
+//! - `recreate`: gives a StatefulSet another class for its PVCs
 //! - `members`: the nodes that have pods, and the StatefulSets that exist
 //! - `ownership`: whether an object belongs to the cluster
 //! - [`plan`]: chooses the objects to write now

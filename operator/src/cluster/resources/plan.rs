@@ -107,7 +107,7 @@ pub fn plan(cluster: &ValidCluster, observed: &Observed, token: &str) -> Plan {
     plan
 }
 
-/// Plans the writes of all objects but the volume claims.
+/// Plans the writes of all objects but the PVCs.
 fn objects(cluster: &ValidCluster, observed: &Observed, token: &str) -> Plan {
     let mut plan = Plan {
         roster: cluster.roster.clone(),
@@ -246,7 +246,7 @@ fn apply(cluster: &ValidCluster, observed: &Observed, mut manifest: Manifest, pl
     }
 }
 
-/// The template of volume claims is immutable, and it only affects claims that do not exist yet.
+/// The template of PVCs is immutable, and it only affects PVCs that do not exist yet.
 fn keep_immutable_fields(wanted: &mut Value, existing: &Value) {
     if let Some(claims) = existing.pointer("/spec/volumeClaimTemplates") {
         wanted["spec"]["volumeClaimTemplates"] = claims.clone();

@@ -166,7 +166,7 @@ fn a_cluster_whose_pods_cannot_start_takes_up_the_change_that_cures_it() {
     assert!(matches!(&replaced[..], [Write::ReplacePod { name, .. }] if name == "demo-broker-0"));
 }
 
-/// The volume claim of a broker that belongs to a cluster of three voters.
+/// The PVC of a broker that belongs to a cluster of three voters.
 fn claim(pod: &str, task: Option<Task>) -> Claim {
     Claim {
         name: format!("data-{pod}"),

@@ -1,5 +1,5 @@
-//! Gives a StatefulSet another template for its volume claims. That template is immutable, so the
-//! StatefulSet is deleted without its pods and claims, and is created again. No pod restarts.
+//! Gives a StatefulSet another template for its PVCs. That template is immutable, so the
+//! StatefulSet is deleted without its pods and PVCs, and is created again. No pod restarts.
 //!
 //! The other stages read the state of a cluster from its StatefulSets, so they must never miss one.
 //! An annotation of the cluster's Secret keeps a copy, and [`resume`] runs before these stages. The
@@ -44,7 +44,7 @@ struct Recreation {
     successor: Option<Value>,
 }
 
-/// The class that this StatefulSet gives to new claims.
+/// The class that this StatefulSet gives to new PVCs.
 pub(crate) fn class_of(set: &Value) -> Option<&str> {
     set["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"].as_str()
 }
@@ -136,7 +136,7 @@ async fn retire(
     unless_changed(deleted).map_err(failed(format!("delete StatefulSet {name}")))
 }
 
-/// The same StatefulSet with this class. New claims also get the specified size at once, because
+/// The same StatefulSet with this class. New PVCs also get the specified size at once, because
 /// the new class may not let them grow.
 fn successor(names: &Names, set: &Value, storage: &Storage) -> Value {
     let mut spec = set["spec"].clone();

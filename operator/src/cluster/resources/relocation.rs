@@ -41,7 +41,7 @@ impl Volume<'_> {
     }
 }
 
-/// The zone of a broker's volume. A claim without the quorum is new, and its annotation is only a
+/// The zone of a broker's volume. A PVC without the quorum is new, and its annotation is only a
 /// copy from the template.
 pub(crate) fn recorded_zone(claim: &Claim, broker: usize) -> Option<String> {
     claim.quorum.as_ref()?;
@@ -101,7 +101,7 @@ pub(crate) fn actual(
 /// The zones that the brokers are moving to, or have. `None` for a new cluster.
 pub(crate) fn target(cluster: &ValidCluster, observed: &Observed) -> Option<Layout> {
     let layout = observed.layout()?;
-    // A claim knows only its own zone: other brokers may have moved since it was created.
+    // A PVC knows only its own zone: other brokers may have moved since it was created.
     let has_only_claims = |id| {
         layout.range_of(id).is_some_and(|range| {
             let mut sets = range.first_ids().map(|id| range.set(&cluster.names, id));
@@ -150,7 +150,7 @@ pub(crate) fn zones_of_set(roster: &Roster, observed: &Observed, set: &str) -> B
 }
 
 /// Whether the node of this pod will decide the zone of a new volume. With `Immediate` binding, a
-/// new claim has its volume before its pod has a node.
+/// new PVC has its volume before its pod has a node.
 fn awaits_volume(observed: &Observed, pod: &str) -> bool {
     let mut pods = observed.pods.iter();
     let has_node = pods.any(|it| it.name == pod && it.node.is_some());

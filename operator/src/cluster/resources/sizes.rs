@@ -1,6 +1,6 @@
 //! Compares the sizes of volumes with the specification. Pure.
 //!
-//! A claim has a request, and its volume has a capacity. Only the capacity says whether a broker
+//! A PVC has a request, and its volume has a capacity. Only the capacity says whether a broker
 //! has the space. Invariant: a request is lowered only after it has failed, so that growth which a
 //! person or another controller has begun is not undone.
 
@@ -33,7 +33,7 @@ impl<'a> Size<'a> {
     }
 }
 
-/// A claim with a volume.
+/// A PVC with a volume.
 #[derive(Debug, Clone, Copy)]
 struct Volume<'a> {
     claim: &'a Claim,
@@ -57,7 +57,7 @@ impl<'a> Volume<'a> {
         self.request.min(self.capacity)
     }
 
-    /// The request that the claim needs for this size, unless it has that request.
+    /// The request that the PVC needs for this size, unless it has that request.
     fn next_request(self, wanted: Size<'_>) -> Option<String> {
         let request = self.request.amount;
         let capacity = self.capacity.amount;
@@ -88,7 +88,7 @@ pub(super) struct SizePlan {
     pub(super) warning: Option<Warning>,
 }
 
-/// Plans the requests of these claims, and reports their progress. A claim of another class is left
+/// Plans the requests of these PVCs, and reports their progress. A PVC of another class is left
 /// alone, because its successor will get the size.
 pub(super) fn compare(storage: &Storage, claims: &[&Claim]) -> SizePlan {
     let mut plan = SizePlan::default();
@@ -109,7 +109,7 @@ pub(super) fn compare(storage: &Storage, claims: &[&Claim]) -> SizePlan {
             limit.is_some_and(|it| (wanted.amount..=it.amount).contains(&volume.request.amount));
         let next = volume.next_request(wanted).filter(|_| !is_grown);
         if volume.capacity.amount < wanted.amount {
-            // The status of a claim that gets a new request is about the old request.
+            // The status of a PVC that gets a new request is about the old request.
             small.push((volume.claim, next.is_none()));
         }
         plan.writes.extend(next.map(|size| Write::Resize {
@@ -123,7 +123,7 @@ pub(super) fn compare(storage: &Storage, claims: &[&Claim]) -> SizePlan {
     plan
 }
 
-/// The state of the volumes that are too small. The flag says whether a claim has its request.
+/// The state of the volumes that are too small. The flag says whether a PVC has its request.
 fn growth(wanted: &str, small: &[(&Claim, bool)]) -> Option<Obstacle> {
     let those = |is_so: fn(&Claim) -> bool| -> Vec<&Claim> {
         let asked = small.iter().filter(|(it, is_asked)| *is_asked && is_so(it));
@@ -170,7 +170,7 @@ fn too_large(wanted: Size<'_>, volumes: &[Volume<'_>]) -> Option<Warning> {
     })
 }
 
-/// Kubernetes changes neither the request of a claim without a volume nor the template of claims.
+/// Kubernetes changes neither the request of a PVC without a volume nor the template of PVCs.
 fn old_requests(wanted: Size<'_>, claims: &[&Claim]) -> Option<Warning> {
     let is_old = |claim: &&Claim| {
         !claim.has_volume && thousandths(&claim.size).is_some_and(|it| wanted.amount < it)
@@ -178,7 +178,7 @@ fn old_requests(wanted: Size<'_>, claims: &[&Claim]) -> Option<Warning> {
     (!claims.is_empty() && claims.iter().all(is_old)).then(|| {
         let message = format!(
             "{} ask for more than spec.storage.size, and have no volumes yet. If they get none, \
-             delete the KafkaCluster and these volume claims, and apply the KafkaCluster again",
+             delete the KafkaCluster and these PVCs, and apply the KafkaCluster again",
             names(claims)
         );
         Warning::new("ClaimsTooLarge", message)

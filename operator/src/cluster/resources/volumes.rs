@@ -8,7 +8,7 @@ use crate::cluster::{
     observe::objects::{Claim, Observed},
 };
 
-/// The claims of a pool's nodes.
+/// The PVCs of a pool's nodes.
 pub fn in_use<'a>(roster: &Roster, pool: &Pool, observed: &'a Observed) -> Vec<&'a Claim> {
     let is_used = |claim: &&Claim| {
         roster
@@ -18,7 +18,7 @@ pub fn in_use<'a>(roster: &Roster, pool: &Pool, observed: &'a Observed) -> Vec<&
     observed.claims.iter().filter(is_used).collect()
 }
 
-/// The obstacle for claims that get no volumes, because nothing names their class.
+/// The obstacle for PVCs that get no volumes, because nothing names their class.
 pub fn missing_class(pool: &Pool, claims: &[&Claim]) -> Option<Obstacle> {
     let is_lost = |claim: &&Claim| !claim.has_volume && claim.class.is_none();
     let lost: Vec<&Claim> = claims.iter().copied().filter(is_lost).collect();
@@ -33,7 +33,7 @@ pub fn missing_class(pool: &Pool, claims: &[&Claim]) -> Option<Obstacle> {
     Some(Obstacle::permanent("NoStorageClass", message))
 }
 
-/// The names of the first few claims, because a condition has limited space.
+/// The names of the first few PVCs, because a condition has limited space.
 pub(super) fn names(claims: &[&Claim]) -> String {
     const NAMED_MAX: usize = 9;
     let named = claims.iter().take(NAMED_MAX);

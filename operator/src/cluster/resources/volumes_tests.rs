@@ -9,7 +9,7 @@ use crate::{
     crd::cluster::KafkaCluster,
 };
 
-/// The plan for a cluster of two brokers with this specification and these claims.
+/// The plan for a cluster of two brokers with this specification and these PVCs.
 fn plan_with(spec: &Value, claims: [Claim; 2]) -> Plan {
     let mut spec = spec.clone();
     spec["replicas"] = json!(2);

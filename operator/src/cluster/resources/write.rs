@@ -20,17 +20,17 @@ pub enum Write {
     CopyClusterId {
         /// The uid of the Secret: no other Secret of that name is written.
         uid: String,
-        /// The id on the volume claims.
+        /// The id on the PVCs.
         cluster_id: String,
     },
-    /// Changes the size that a claim requests.
+    /// Changes the size that a PVC requests.
     Resize {
-        /// The name of its claim.
+        /// The name of its PVC.
         claim: String,
         /// The new size.
         size: String,
     },
-    /// Changes labels and annotations of a volume claim.
+    /// Changes labels and annotations of a PVC.
     LabelClaim {
         /// Its name.
         claim: String,

@@ -176,7 +176,7 @@ pub(super) fn backup(cluster: &KafkaCluster, answers: &[Answer<'_>]) -> Finding 
         );
     };
     if tiers.iter().any(|it| it.state == TierState::Rehearsal) {
-        return lacking("Rehearsal", "a rehearsal has no backup of its own");
+        return lacking("Rehearsal", "a test restore has no backup of its own");
     }
     if tiers.iter().any(|it| !it.backup_enabled) {
         return lacking(

@@ -80,7 +80,7 @@ const LIMITS: &[Limit] = &[
         reason: "GrowingVolumes",
         minutes: 30,
         meanwhile: Meanwhile::Shown,
-        remedy: "Look at the Events of the volume claims. If the volumes cannot grow, lower \
+        remedy: "Look at the Events of the PVCs. If the volumes cannot grow, lower \
                  spec.storage.size, at most to status.storageSize",
     },
     Limit {

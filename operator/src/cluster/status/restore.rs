@@ -70,7 +70,7 @@ pub(super) fn describe(input: &RestoreInput<'_>) -> RestoreState {
         (None, _) if input.answers.iter().any(|it| it.pod.serves_clients()) => {
             let message = "the brokers serve without this restore, because their volumes had data \
                            or their image is too old: remove spec.restore. For a restore, first \
-                           delete this KafkaCluster and its volume claims";
+                           delete this KafkaCluster and its PVCs";
             state.obstacle = Some(Obstacle::permanent("NotRestored", message));
             waiting("NotRestored", message.to_owned())
         }

@@ -1,7 +1,7 @@
-//! Plans the objects with a cluster's private authority and its brokers' certificate. No I/O.
+//! Plans the objects with a cluster's private CA and its brokers' certificate. No I/O.
 //!
 //! All brokers share one certificate, because the pods of a StatefulSet mount the same Secrets. The
-//! key of the authority is in another Secret, which no pod mounts.
+//! key of the CA is in another Secret, which no pod mounts.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -75,7 +75,7 @@ impl PrivateCertificates {
         })
     }
 
-    /// The writes that store them. The authority comes before the certificate that it has signed.
+    /// The writes that store them. The CA comes before the certificate that it has signed.
     /// The ConfigMap gets the `bundle` that clients trust, and these `notes` as annotations.
     pub(super) fn writes(
         &self,
@@ -186,12 +186,12 @@ fn hosts(input: &TlsInput<'_>) -> Vec<String> {
     hosts.into_iter().collect()
 }
 
-/// The obstacle for a private authority that cannot sign.
+/// The obstacle for a private CA that cannot sign.
 pub(super) fn cannot_issue(names: &Names, error: &rcgen::Error) -> Obstacle {
     let message = format!(
-        "the certificate authority in the Secret {} cannot sign: {error}. Clients keep working \
+        "the CA in the Secret {} cannot sign: {error}. Clients keep working \
          until their certificates or the brokers' expire. Restore the Secret, or delete it to get \
-         a new authority, which locks out all TLS clients",
+         a new CA, which locks out all TLS clients",
         names.authority()
     );
     Obstacle::permanent("CannotIssueCertificate", message)

@@ -57,7 +57,7 @@ impl<'a> TlsInput<'a> {
 
     /// The hosts that clients dial for the listeners with this Secret. During a roll a certificate
     /// serves brokers with old and with new settings. Other names are left out, because a foreign
-    /// authority may refuse them.
+    /// CA may refuse them.
     pub(super) fn hosts(&self, secret: &str) -> Vec<String> {
         let mut hosts = BTreeSet::new();
         for network in self.transition.networks() {

@@ -140,7 +140,7 @@ fn failure(certificate: &Value) -> Option<&str> {
     issuing["message"].as_str().filter(|_| has_failed)
 }
 
-/// The authorities of the issued certificates, by the name of their listener. Public issuers give
+/// The CAs of the issued certificates, by the name of their listener. Public issuers give
 /// none.
 pub(super) fn authorities(input: &TlsInput<'_>) -> BTreeMap<String, String> {
     let all = input.networks().flat_map(listeners);

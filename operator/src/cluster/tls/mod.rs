@@ -3,11 +3,11 @@
 //! - [`prepare`]: the stage that reads and writes them, before the plan
 //! - [`security`]: its result, which restricts the plan and adds to the status
 //! - `input`, `findings`: what the following parts get, and what they report
-//! - `certificates`: the private authority, and the certificate between brokers
+//! - `certificates`: the private CA, and the certificate between brokers
 //! - `replacement`, `token`: a CA or an admin token that was deleted, edited or restored
-//! - `own_authority`: the listeners' certificate from an authority that the user brings
+//! - `own_authority`: the listeners' certificate from a CA that the user brings
 //! - `issuer`: the listeners' certificates from cert-manager
-//! - `trusted`: the authorities of identity providers and of clients
+//! - `trusted`: the CAs of identity providers and of clients
 //! - `revocation`: the CRLs of the listeners for clients
 //! - `routes`: Ingresses and TLSRoutes
 //! - `addresses`: the ports and the entries of brokers that the cluster already has

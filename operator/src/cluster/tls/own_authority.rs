@@ -27,7 +27,7 @@ use crate::{
     },
 };
 
-/// How long before the expiry of an own authority the status warns: 30 days.
+/// How long before the expiry of an own CA the status warns: 30 days.
 const NOTICE: Duration = Duration::from_hours(30 * 24);
 
 /// The certificate of the listeners.
@@ -35,7 +35,7 @@ const NOTICE: Duration = Duration::from_hours(30 * 24);
 pub(super) struct ListenersCertificate {
     pub(super) presented: Presented,
     pub(super) write: Option<Write>,
-    /// The end of the trust period of a new authority.
+    /// The end of the trust period of a new CA.
     pub(super) switch_at: Option<Timestamp>,
 }
 
@@ -79,7 +79,7 @@ pub(super) fn plan(
     let missing = hosts.iter().find(|it| !presented.hosts().contains(it));
     if let Some(host) = missing.filter(|_| specified.is_some()) {
         let message = format!(
-            "the listeners' certificate lacks the host {host} until the new authority issues: \
+            "the listeners' certificate lacks the host {host} until the new CA issues: \
              wait for status.authoritySwitchAt, or shorten certificates.trustPeriod"
         );
         findings.wait("WaitingForTrust", message);
@@ -91,7 +91,7 @@ pub(super) fn plan(
     })
 }
 
-/// A new certificate of the specified authority, if a listener needs one. The error is the cause
+/// A new certificate of the specified CA, if a listener needs one. The error is the cause
 /// with its remedy.
 fn candidate(
     input: &TlsInput<'_>,
@@ -116,7 +116,7 @@ fn candidate(
     let own = OwnAuthority::read(object, now).map_err(|error| error.to_string())?;
     if own.expires_at() <= now + NOTICE {
         let message = format!(
-            "the authority in the Secret {secret} expires at {}: replace it at least one \
+            "the CA in the Secret {secret} expires at {}: replace it at least one \
              certificates.trustPeriod earlier",
             own.expires_at().strftime(TIME)
         );

@@ -353,7 +353,7 @@ fn borrowed_access(input: &TlsInput<'_>, token: Option<Secret>) -> Option<Access
 }
 
 /// Credentials that work with all running and new brokers. The operator trusts only the private
-/// authority, and users get the whole `bundle`.
+/// CA, and users get the whole `bundle`.
 fn access(
     input: &TlsInput<'_>,
     token: Option<Secret>,

@@ -53,7 +53,7 @@ pub struct Security {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct StoredCertificates {
     pub(super) expires_at: Timestamp,
-    /// The end of the trust period of a new own authority.
+    /// The end of the trust period of a new own CA.
     pub(super) switch_at: Option<Timestamp>,
 }
 

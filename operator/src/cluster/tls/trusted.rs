@@ -1,4 +1,4 @@
-//! Checks the Secrets that listeners name: the certificates that they present, and the authorities
+//! Checks the Secrets that listeners name: the certificates that they present, and the CAs
 //! that they trust. No I/O.
 
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ use crate::{
     },
 };
 
-/// The most text for the authorities of all identity providers. The ConfigMap of the brokers has a
+/// The most text for the CAs of all identity providers. The ConfigMap of the brokers has a
 /// copy for each broker, and holds 1 MiB.
 const PROVIDER_BYTES_MAX: usize = 8 * 1024;
 
@@ -184,7 +184,7 @@ pub(super) fn client_bundles(input: &TlsInput<'_>, own: &str) -> BTreeMap<String
         .collect()
 }
 
-/// The authorities of the identity providers, by the name of their listener.
+/// The CAs of the identity providers, by the name of their listener.
 pub(super) fn providers(input: &TlsInput<'_>, findings: &mut Findings) -> BTreeMap<String, String> {
     let mut found = BTreeMap::new();
     let mut bytes = 0;

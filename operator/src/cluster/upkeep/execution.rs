@@ -23,13 +23,13 @@ const METADATA_LAG: Duration = Duration::from_secs(1);
 /// The result of one step.
 #[derive(Debug)]
 pub(super) struct Stepped {
-    /// The moves that are left. `None` if the rebalance is over.
+    /// The reassignments that are left. `None` if the rebalance is over.
     pub(super) plan: Option<Vec<PlannedMove>>,
     /// Why this step has given up moves.
     pub(super) interruption: Option<String>,
 }
 
-/// Takes the next step. With a reason to `stop`, it cancels the moves instead.
+/// Takes the next step. With a reason to `stop`, it cancels the reassignments instead.
 pub(super) async fn step<B: Brokers>(
     input: &StageInput<'_, B>,
     status: &RebalanceStatus,
@@ -146,7 +146,8 @@ impl<B: Brokers> Execution<'_, B> {
         if next.is_empty() {
             return Ok(None);
         }
-        // A move whose answer is an error may have begun all the same. The next step finds out.
+        // A reassignment whose answer is an error may have begun all the same. The next step finds
+        // out.
         for planned in &mut progress.pending {
             planned.started = next.contains_key(&partition_of(planned));
         }

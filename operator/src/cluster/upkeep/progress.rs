@@ -1,7 +1,7 @@
 //! Compares the stored plan of a rebalance with the partitions. Pure.
 //!
-//! Invariant: a move is pending only while its partition has the replicas that the plan has seen.
-//! So the operator overwrites no reassignment, and repeats none that a person has cancelled.
+//! Invariant: a reassignment is pending only while its partition has the replicas that the plan has
+//! seen. So the operator overwrites no reassignment, and repeats none that a person has cancelled.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use crate::{brokers::topics::Existing, crd::auto_rebalance::PlannedMove};
 /// that together get more records than that would never catch up.
 const COPIES_PER_BROKER: usize = 2;
 
-/// The moves of a plan, by their state.
+/// The reassignments of a plan, by their state.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
     pub(super) pending: Vec<PlannedMove>,
@@ -80,7 +80,7 @@ impl Progress {
             .collect()
     }
 
-    /// The moves that are not done.
+    /// The reassignments that are not done.
     pub(super) fn into_plan(self) -> Vec<PlannedMove> {
         [self.running, self.pending].concat()
     }

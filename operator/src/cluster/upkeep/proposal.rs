@@ -26,7 +26,7 @@ pub(super) enum RebalanceAdvice {
 #[derive(Debug)]
 pub(super) struct Proposal {
     pub(super) plan: Vec<PlannedMove>,
-    /// The expected gain, as the end of a sentence about the moves.
+    /// The expected gain, as the end of a sentence about the reassignments.
     pub(super) effect: String,
 }
 
@@ -130,7 +130,7 @@ impl Resource {
         }
     }
 
-    /// `None` if no broker is busy, or the moves raise the highest utilization.
+    /// `None` if no broker is busy, or the reassignments raise the highest utilization.
     fn gain(self, cluster: &Cluster, moves: &[Move<'_>], options: Options) -> Option<Gain> {
         let mut busiest = None;
         let mut after = 0;

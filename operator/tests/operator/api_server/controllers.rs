@@ -40,7 +40,7 @@ impl ApiServer {
         nodes.collect()
     }
 
-    /// Simulates the StatefulSet controller: creates pods with their volume claims, and makes
+    /// Simulates the StatefulSet controller: creates pods with their PVCs, and makes
     /// existing pods ready. Returns whether that changed anything.
     pub(crate) fn run_pods(&self) -> bool {
         let mut state = self.state.lock();

@@ -55,7 +55,7 @@ fn listeners(
             other.is_some_and(|other| is_same_for_clients(listener, other))
         };
         let mut specified = listener.clone();
-        // The Secret of an own authority is not a listener's own.
+        // The Secret of an own CA is not a listener's own.
         specified.certificate_secret.take_if(|it| *it == shared);
         ServedListener {
             listener: specified,

@@ -48,7 +48,7 @@ fn collect<'a>(value: &'a Value, found: &mut References<'a>) {
         let resource = match field.as_str() {
             "secret" | "secretRef" | "secretKeyRef" | "nodePublishSecretRef" => "secrets",
             "configMap" | "configMapRef" | "configMapKeyRef" => "configmaps",
-            // The StatefulSet creates the broker's own claim.
+            // The StatefulSet creates the broker's own PVC.
             "persistentVolumeClaim" if value["name"] != "data" => CLAIMS,
             _ => {
                 collect(source, found);

@@ -10,7 +10,7 @@ use crate::cluster::{
 pub(super) enum Damage {
     /// The Node of the pod is deleted, or not ready and out of service.
     DeadNode,
-    /// The volume or its claim is deleted, or the volume is local to a deleted Node.
+    /// The volume or its PVC is deleted, or the volume is local to a deleted Node.
     MissingVolume,
     /// The broker cannot write to its volume.
     FailedDisk,

@@ -5,7 +5,7 @@
 //! - `remedy`: chooses the next step
 //! - this file: checks that the step is safe, and takes it
 //!
-//! Invariant: a volume claim is deleted only while all other brokers serve and confirm that they
+//! Invariant: a PVC is deleted only while all other brokers serve and confirm that they
 //! have its records, and only after its PersistentVolume was set to `Retain`. Several brokers that
 //! fail together have a common cause, which a person must look at.
 
@@ -84,7 +84,7 @@ pub(crate) async fn repair<B: Brokers>(input: &StageInput<'_, B>) -> Result<Repo
         let (Some(id), Some(remedy)) = (layout.broker_of(&cluster.names, &pod.name), remedy) else {
             continue;
         };
-        // A broker that leaves needs no volume, but `scale` needs its claim.
+        // A broker that leaves needs no volume, but `scale` needs its PVC.
         if !cluster.roster.stays(id) && remedy != Remedy::ForcePod {
             continue;
         }
@@ -165,7 +165,7 @@ impl Objection {
         match self {
             Self::OnlyVoter => format!(
                 "Restore the volume. Without it the cluster must start empty: annotate it with \
-                 {DISCARD}=CLUSTER_ID, and delete all its volume claims and pods"
+                 {DISCARD}=CLUSTER_ID, and delete all its PVCs and pods"
             ),
             Self::AnotherIsDown => {
                 "Bring back the other brokers, or restore this volume".to_owned()
@@ -247,7 +247,7 @@ impl<B: Brokers> Repair<'_, B> {
         }
     }
 
-    /// Gives up a claim, or says why not and what a person can do.
+    /// Gives up a PVC, or says why not and what a person can do.
     async fn release(&self, claim: &Claim) -> Result<Option<String>, WriteError> {
         let renewal = renewal(&self.cluster.names, claim);
         if let Some(it) = self.objection().await {

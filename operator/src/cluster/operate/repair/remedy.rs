@@ -19,9 +19,9 @@ const RELAPSE: SignedDuration = SignedDuration::from_hours(24);
 pub(super) enum Remedy<'a> {
     /// Remove the pod without waiting for its kubelet.
     ForcePod,
-    /// Delete a pod whose claim is deleted, so that the StatefulSet creates both again.
+    /// Delete a pod whose PVC is deleted, so that the StatefulSet creates both again.
     RenewPod,
-    /// Write the incident to the claim, or erase it.
+    /// Write the incident to the PVC, or erase it.
     Record(&'a Claim, Option<Incident>),
     /// Wait until this time, because the volume may come back.
     Wait(Timestamp),

@@ -44,7 +44,7 @@ pub(super) async fn diagnose<B>(
     let misplaced = |present: &str| {
         let message = format!(
             "{} must run in the zone {}, but its volume {name} is in {present}. If the volume has \
-             records, retain all PersistentVolumes, and create the cluster and its claims again, \
+             records, retain all PersistentVolumes, and create the cluster and its PVCs again, \
              with their zones in spec.zones in the order of the brokers. If the volume is new, \
              use a StorageClass with volumeBindingMode WaitForFirstConsumer, and ask for another \
              volume: {}",

@@ -1,4 +1,4 @@
-//! The steps for one broker, from the first move of a partition to the deletion of its claim.
+//! The steps for one broker, from the first reassignment of a partition to the deletion of its PVC.
 //!
 //! Each step begins with the same check. If the check fails, the replacement ends, and the broker
 //! goes on with its old volume. So a replacement never blocks the roll, repair or scaling that it
@@ -83,7 +83,7 @@ impl From<odradek_client::Error> for Halt {
     }
 }
 
-/// The moves to begin, if partitions have to move first.
+/// The reassignments to begin, if partitions have to move first.
 type Moves = Option<BTreeMap<TopicPartition, Vec<i32>>>;
 
 /// The replacement of one broker's volume.
@@ -225,7 +225,7 @@ impl<'a, B: Brokers> Replacement<'a, B> {
         if claims::was_altered(self.volume.claim, observed) {
             return Err(self.stall(
                 "it did not get the class that its StatefulSet asks for, and the next volume would \
-                 not either: look for an admission webhook that changes volume claims",
+                 not either: look for an admission webhook that changes PVCs",
             ));
         }
         let is_stopping = self.volume.claim.task == Some(Task::Release);
@@ -309,7 +309,7 @@ impl<'a, B: Brokers> Replacement<'a, B> {
         Ok(self.busy(&format!("stopping {name}")))
     }
 
-    /// Stops the broker. If it is held, and so the check has followed its stop, deletes its claim.
+    /// Stops the broker. If it is held, and so the check has followed its stop, deletes its PVC.
     async fn release(&self) -> Result<Resumed<'static>, WriteError> {
         let context = self.input.context;
         let names = &self.input.cluster.names;
@@ -323,7 +323,7 @@ impl<'a, B: Brokers> Replacement<'a, B> {
             self.stop(pod).await?;
             return Ok(Resumed::Busy(self.blocked(&format!("stopping {name}"))));
         }
-        // The next claim has no task, so nothing would end the drain later.
+        // The next PVC has no task, so nothing would end the drain later.
         if let Err(silence) = self.orders.give(self.volume.broker, Order::Undrain).await {
             return Ok(self.busy(&silence.message));
         }

@@ -1,4 +1,4 @@
-//! The writes to volume claims: records their zones, and deletes them.
+//! The writes to PVCs: records their zones, and deletes them.
 
 use std::cmp::Ordering;
 
@@ -25,8 +25,8 @@ use crate::cluster::{
     },
 };
 
-/// Corrects the zone in a claim whose pod runs in another zone. That happens if a person deletes a
-/// claim while its StatefulSet allows two zones. Returns whether a claim was out of date.
+/// Corrects the zone in a PVC whose pod runs in another zone. That happens if a person deletes a
+/// PVC while its StatefulSet allows two zones. Returns whether a PVC was out of date.
 pub(super) async fn record_zones(
     client: &Client,
     names: &Names,
@@ -60,8 +60,8 @@ pub(super) async fn record_zones(
     Ok(false)
 }
 
-/// Corrects the id range in a claim that has lost it, or that an earlier pool of the same name left
-/// without a volume. A ready pod proves the id. Returns whether a claim was out of date.
+/// Corrects the id range in a PVC that has lost it, or that an earlier pool of the same name left
+/// without a volume. A ready pod proves the id. Returns whether a PVC was out of date.
 pub(super) async fn record_ids(
     client: &Client,
     names: &Names,
@@ -100,8 +100,8 @@ async fn zone_of(client: &Client, pod: &BrokerPod) -> Option<String> {
     node.labels().get(ZONE).cloned()
 }
 
-/// Whether a claim has another class than the template from which it was made. An admission webhook
-/// can cause that, and would do the same to each new claim.
+/// Whether a PVC has another class than the template from which it was made. An admission webhook
+/// can cause that, and would do the same to each new PVC.
 pub(super) fn was_altered(claim: &Claim, observed: &Observed) -> bool {
     observed.sets.get(set_of(&claim.pod)).is_some_and(|set| {
         creation_order(claim, set).is_some_and(Ordering::is_gt)
@@ -109,7 +109,7 @@ pub(super) fn was_altered(claim: &Claim, observed: &Observed) -> bool {
     })
 }
 
-/// Whether a claim was created before or after its StatefulSet.
+/// Whether a PVC was created before or after its StatefulSet.
 fn creation_order(claim: &Claim, set: &Value) -> Option<Ordering> {
     let of_set: Timestamp = set["metadata"]["creationTimestamp"]
         .as_str()?
@@ -118,8 +118,8 @@ fn creation_order(claim: &Claim, set: &Value) -> Option<Ordering> {
     Some(claim.created?.cmp(&of_set))
 }
 
-/// Deletes a claim of another class that has no volume and no source, and so no records. Its pod
-/// is deleted too, so that the StatefulSet creates both again. Returns the name of the claim.
+/// Deletes a PVC of another class that has no volume and no source, and so no records. Its pod
+/// is deleted too, so that the StatefulSet creates both again. Returns the name of the PVC.
 pub(super) async fn renew_empty<'a>(
     client: &Client,
     cluster: &ValidCluster,
@@ -131,8 +131,8 @@ pub(super) async fn renew_empty<'a>(
             return false;
         };
         let class = class_of(set);
-        // Without a class in the template, a new claim gets the default class. So only an older
-        // claim, such as that of a removed pool, can have another one.
+        // Without a class in the template, a new PVC gets the default class. So only an older
+        // PVC, such as that of a removed pool, can have another one.
         let is_left_over = || {
             let mut pods = observed.pods.iter();
             creation_order(claim, set).is_some_and(Ordering::is_lt)
@@ -159,7 +159,7 @@ pub(super) async fn renew_empty<'a>(
     Ok(Some(&claim.name))
 }
 
-/// Asks the API server whether it would delete this claim.
+/// Asks the API server whether it would delete this PVC.
 pub(super) async fn try_deletion(
     client: &Client,
     names: &Names,
@@ -172,7 +172,7 @@ pub(super) async fn try_deletion(
     unless_changed(allowed).map_err(failed(action))
 }
 
-/// Makes Kubernetes keep the PersistentVolume of this claim after the claim is deleted.
+/// Makes Kubernetes keep the PersistentVolume of this PVC after the PVC is deleted.
 pub(super) async fn retain(client: &Client, claim: &Claim) -> Result<(), WriteError> {
     let Some(volume) = claim.volume.as_ref().filter(|_| !claim.is_lost) else {
         return Ok(());
@@ -189,7 +189,7 @@ pub(super) async fn retain(client: &Client, claim: &Claim) -> Result<(), WriteEr
     retained.await.map_err(failed(action))
 }
 
-/// Deletes a claim. Returns `false` if it has changed since it was read: it may have got a volume,
+/// Deletes a PVC. Returns `false` if it has changed since it was read: it may have got a volume,
 /// or another task.
 pub(super) async fn delete(
     client: &Client,

@@ -53,7 +53,7 @@ pub(crate) async fn next_layout(
     )
 }
 
-/// A StatefulSet of this pool that would give new claims another class than the specified one.
+/// A StatefulSet of this pool that would give new PVCs another class than the specified one.
 pub(super) fn with_other_class<'a>(
     cluster: &ValidCluster,
     observed: &'a Observed,

@@ -1,4 +1,4 @@
-//! Keeps a broker stopped between its eviction and the deletion of its volume claim.
+//! Keeps a broker stopped between its eviction and the deletion of its PVC.
 //!
 //! A StatefulSet replaces an evicted pod at once. So its template has a scheduling gate until the
 //! broker has a pod with that gate. Such a pod has no node, and does not use the volume. Deleting

@@ -4,14 +4,14 @@
 //! - `destination`: checks the new zones and the new class
 //! - `verdict`: decides whether the cluster can do without a volume, or partitions must move first
 //! - `gate`: keeps the broker stopped for the last check
-//! - `claims`: the writes to volume claims
-//! - `broker`: the steps for one broker, until its claim is deleted
+//! - `claims`: the writes to PVCs
+//! - `broker`: the steps for one broker, until its PVC is deleted
 //! - this file: prepares the StatefulSets, and chooses the next broker
 //!
 //! The broker then starts with an empty volume, as after a repair: `quorum` lets it join, and
 //! `rebuild` waits until it has copied its replicas.
 //!
-//! Invariant: a claim with a volume is deleted only while its broker is stopped, after every
+//! Invariant: a PVC with a volume is deleted only while its broker is stopped, after every
 //! serving broker has learnt of that stop and has then confirmed that each partition has enough
 //! in-sync replicas elsewhere and that the quorum holds. Its PersistentVolume is retained.
 
@@ -83,7 +83,7 @@ pub(crate) async fn resume<'a, B: Brokers>(
         || claims::record_ids(client, &cluster.names, observed, &layout).await?
         || claims::record_zones(client, &cluster.names, observed, &layout).await?
     {
-        return Ok(busy("the StatefulSets or the claims have just changed"));
+        return Ok(busy("the StatefulSets or the PVCs have just changed"));
     }
     let checked = destination::check(client, cluster, observed, &layout).await;
     let other_class = cluster.pools.all().find_map(|pool| {
@@ -165,7 +165,7 @@ async fn keep_gates<B>(input: &StageInput<'_, B>) -> Result<bool, WriteError> {
     gate::keep(&input.context.client, names, observed, held, may_start).await
 }
 
-/// Makes sure that each new claim has the specified class. Returns an activity if it has written.
+/// Makes sure that each new PVC has the specified class. Returns an activity if it has written.
 async fn prepare<B>(
     input: &StageInput<'_, B>,
     other_class: Option<(&Pool, (&String, &Value))>,

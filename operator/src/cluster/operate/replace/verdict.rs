@@ -24,7 +24,7 @@ pub(super) struct Facts<'a> {
 pub(super) enum ReplacementSafety {
     /// Each partition has enough in-sync replicas elsewhere, and the quorum holds.
     Safe,
-    /// Partitions have to move first. These moves begin now; others may be under way.
+    /// Partitions have to move first. These reassignments begin now; others may be under way.
     Move(BTreeMap<TopicPartition, Vec<i32>>),
     /// The condition that will come true by itself.
     Wait(String),

@@ -13,7 +13,7 @@ use crate::{
 
 /// The folder of the Secret with the keys.
 const KEYS: &str = "/etc/odradek-bucket";
-/// The folder and the file of the authorities of the endpoint.
+/// The folder and the file of the CAs of the endpoint.
 const AUTHORITIES: (&str, &str) = ("/etc/odradek-bucket-authority", "ca.crt");
 
 /// The `tier.*` keys that the operator sets. A cluster without a bucket has none.
@@ -72,7 +72,7 @@ const fn identity(identity: CloudIdentity) -> &'static str {
     }
 }
 
-/// The volumes with the keys and the authorities. The keys are a whole Secret, because an entry
+/// The volumes with the keys and the CAs. The keys are a whole Secret, because an entry
 /// such as a session token may come and go.
 pub(super) fn volumes(startup: &Startup) -> Vec<(Volume, VolumeMount)> {
     let Some(bucket) = startup.store() else {

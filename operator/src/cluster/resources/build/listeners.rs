@@ -159,7 +159,7 @@ fn keys_of(listener: &Listener, network: &Network) -> Settings {
             set("ssl.truststore.location", &trusted);
         }
         Authentication::Tls => {
-            // Users have certificates of the same authority. A broker refuses each subject that
+            // Users have certificates of the same CA. A broker refuses each subject that
             // matches no rule, which keeps users off the ports for brokers.
             let rules = match name {
                 REPLICATION | CONTROLLER => {
@@ -250,7 +250,7 @@ pub(crate) fn certificates(names: &Names, network: &Network) -> Vec<(Volume, Vol
     presented.chain(trusted).chain(crls).collect()
 }
 
-/// The volume with the authorities of a listener's clients.
+/// The volume with the CAs of a listener's clients.
 fn client_authority(listener: &Listener) -> Option<(Volume, VolumeMount)> {
     let authority = listener
         .client_authority
@@ -302,7 +302,7 @@ fn of_crl(listener: &Listener) -> String {
     format!("{}-crl", listener.name)
 }
 
-/// The folder for the authorities of a listener's clients. No listener has a hyphen in its name.
+/// The folder for the CAs of a listener's clients. No listener has a hyphen in its name.
 fn of_clients(listener: &Listener) -> String {
     format!("{}-clients", listener.name)
 }

@@ -9,7 +9,7 @@ use crate::{
 
 /// The keys for tokens, after `listener.name.NAME.oauthbearer.`. This prefix wins over all others.
 ///
-/// The provider's authorities are text and not a file, because the check in the operator's pod
+/// The provider's CAs are text and not a file, because the check in the operator's pod
 /// would open that file.
 pub(super) fn oauth(oauth: &Oauth, authorities: Option<&String>) -> Vec<(&'static str, String)> {
     let option = authorities.map(|pem| {
@@ -35,7 +35,7 @@ pub(super) fn oauth(oauth: &Oauth, authorities: Option<&String>) -> Vec<(&'stati
     keys
 }
 
-/// The mapping rule for certificates of a foreign authority, which may sign any subject. The rule
+/// The mapping rule for certificates of a foreign CA, which may sign any subject. The rule
 /// matches no broker, no operator and none of `super_users`, and
 /// a broker refuses a subject that matches no rule.
 pub(super) fn rule_without_super_users(super_users: &[String]) -> String {

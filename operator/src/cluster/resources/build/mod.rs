@@ -8,7 +8,7 @@
 //! - [`mod@retained`]: the metadata of objects that outlive the cluster
 //! - [`listeners`]: the keys, ports and certificates of listeners
 //! - [`node_ip`]: the keys with which a broker advertises its node
-//! - [`logins`]: the keys for tokens, and for client certificates of a foreign authority
+//! - [`logins`]: the keys for tokens, and for client certificates of a foreign CA
 //! - [`bucket`]: the keys, volumes and labels for the object store
 //! - [`schema_registry`]: the keys and volumes for the registry of the console
 //! - [`isolation`]: the parts that keep a copy away from its original

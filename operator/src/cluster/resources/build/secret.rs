@@ -15,7 +15,7 @@ use crate::{
 /// The entry of the Secret with the operator's token for the brokers' admin port.
 pub const ADMIN_TOKEN: &str = "admin-token";
 
-/// The entry of the Secret with a copy of the cluster id. The operator trusts only the claims.
+/// The entry of the Secret with a copy of the cluster id. The operator trusts only the PVCs.
 pub const CLUSTER_ID: &str = "cluster-id";
 
 /// Where the Secret is mounted.
@@ -54,7 +54,7 @@ pub(super) fn mounted(name: &str, secret: String, path: &str) -> (Volume, Volume
 }
 
 /// A volume with trusted certificates in one file. It has only that entry, because the Secret may
-/// hold the authority's key too.
+/// hold the CA's key too.
 pub(super) fn mounted_entry(
     name: &str,
     trusted: &TrustedCertificates,

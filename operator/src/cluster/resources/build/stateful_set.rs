@@ -122,7 +122,7 @@ fn empty_dir(cluster: &ValidCluster, set: &NodeSet) -> Option<Volume> {
     })
 }
 
-/// The claim outlives the cluster, and its annotation says which broker's volume it is.
+/// The PVC outlives the cluster, and its annotation says which broker's volume it is.
 fn claim(cluster: &ValidCluster, set: &NodeSet) -> PersistentVolumeClaim {
     let storage = &cluster.pools.get_or_main(&set.range.pool).storage;
     let size = Quantity(storage.size.clone());
