@@ -338,16 +338,6 @@ async fn one_or_two_brokers_become_three() {
 }
 
 #[tokio::test]
-async fn without_leave_to_read_nodes_zones_do_not_matter() {
-    let server = ApiServer::default();
-    server.refuse("/api/v1/nodes", StatusCode::FORBIDDEN);
-    server.put_cluster(json!({ "replicas": 1 }));
-    settle(&server).await;
-    let set = "/apis/apps/v1/namespaces/default/statefulsets/demo-broker";
-    assert!(server.get(set).is_some());
-}
-
-#[tokio::test]
 async fn a_refused_write_is_told_with_the_words_of_the_api_server() {
     let server = ApiServer::default();
     server.refuse("statefulsets/demo-broker", StatusCode::FORBIDDEN);

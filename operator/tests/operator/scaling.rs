@@ -384,18 +384,15 @@ async fn consumer_offsets_that_have_stayed_at_one_replica_get_a_warning() {
 }
 
 #[tokio::test]
-async fn only_the_second_of_two_brokers_restarts_to_become_a_controller() {
-    let (world, _) = grow_from_two(None).await;
-    let mut evictions = world.server.take_writes();
-    evictions.retain(|it| it.ends_with("/eviction") || it.starts_with("DELETE"));
-    assert_eq!(evictions, [format!("POST {}/eviction", World::pod(1))]);
-    assert_eq!(world.reason("Ready"), "AllBrokersReady");
-    assert_eq!(voters(&world), [0, 1, 2]);
-}
-
-#[tokio::test]
 async fn an_operator_killed_after_any_write_leaves_two_brokers_that_become_three_voters() {
     let (undisturbed, _) = grow_from_two(None).await;
+    // Only the second broker restarts, to become a controller.
+    let mut evictions = undisturbed.server.take_writes();
+    evictions.retain(|it| it.ends_with("/eviction") || it.starts_with("DELETE"));
+    assert_eq!(evictions, [format!("POST {}/eviction", World::pod(1))]);
+    assert_eq!(undisturbed.reason("Ready"), "AllBrokersReady");
+    assert_eq!(voters(&undisturbed), [0, 1, 2]);
+
     for writes in 0.. {
         let (world, killed) = grow_from_two(Some(writes)).await;
         let when = format!("killed after {writes} writes");
