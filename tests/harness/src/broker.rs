@@ -59,7 +59,7 @@ pub struct Setup {
 }
 
 impl Setup {
-    /// Sets a configuration key; the last value counts.
+    /// Sets a config; the last value counts.
     #[must_use]
     pub fn set(mut self, key: &str, value: &str) -> Self {
         self.arguments
@@ -200,7 +200,7 @@ impl Broker {
         Setup::default().start()
     }
 
-    /// Like `start`, with these configuration keys set.
+    /// Like `start`, with these configs set.
     ///
     /// # Panics
     /// As [`start`](Self::start).
@@ -348,7 +348,7 @@ impl Broker {
         run(self.server.command().arg("--check")).status.success()
     }
 
-    /// Changes a configuration key for the next start.
+    /// Changes a config for the next start.
     pub fn set(&mut self, key: &str, value: &str) {
         self.server.set(&format!("{key}={value}"));
     }

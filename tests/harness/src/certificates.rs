@@ -1,4 +1,4 @@
-//! Certificates for one test: a certificate authority, and the files that it issues.
+//! Certificates for one test: a CA, and the files that it issues.
 
 use std::{
     fs,
@@ -12,7 +12,7 @@ use rcgen::{
 };
 use tempfile::TempDir;
 
-/// An authority with its folder.
+/// A CA with its folder.
 #[derive(Debug)]
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
@@ -20,7 +20,7 @@ pub struct Authority {
 }
 
 impl Authority {
-    /// Creates a new certificate authority.
+    /// Creates a new CA.
     ///
     /// # Panics
     /// When there is no temporary directory.
@@ -41,7 +41,7 @@ impl Authority {
         authority
     }
 
-    /// The file with the authority's certificate.
+    /// The file with the CA's certificate.
     pub fn trusted(&self) -> String {
         self.path("ca.pem")
     }

@@ -65,7 +65,7 @@ fn entry(broker: &Broker, resource_type: i8, name: &str, key: &str) -> (String, 
     (entry.value.unwrap_or_default(), entry.config_source)
 }
 
-/// The effective value of a topic's key.
+/// The effective value of a topic's config.
 pub(crate) fn config_of(broker: &Broker, topic: &str, key: &str) -> String {
     entry(broker, TOPIC, topic, key).0
 }

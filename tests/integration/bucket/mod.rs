@@ -51,14 +51,14 @@ use crate::{
     storage::retention::segments,
 };
 
-/// The keys of a topic whose records leave the disk as soon as they are uploaded.
+/// The configs of a topic whose records leave the disk as soon as they are uploaded.
 pub(crate) const TIERED: &[(&str, &str)] = &[
     ("remote.storage.enable", "true"),
     ("local.retention.ms", "1"),
     ("retention.ms", "-1"),
 ];
 
-/// The keys of a broker that does its work on the bucket without delay.
+/// The configs of a broker that does its work on the bucket without delay.
 pub(crate) const QUICK: &[(&str, &str)] = &[
     ("tier.backup.interval.ms", "100"),
     ("tier.upload.pause.intervals", "0"),

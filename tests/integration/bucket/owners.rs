@@ -65,7 +65,7 @@ async fn a_rehearsal_reads_everything_and_changes_nothing() {
     let setup = bucket.restoring(&id).set("tier.delete.delay.ms", "100");
     let mut rehearsal = setup.set("tier.restore.rehearsal", "true").start();
     append(&rehearsal, "t", 10..12);
-    // The metadata remembers that this is a rehearsal.
+    // The metadata remembers that this is a test restore.
     rehearsal.kill();
     rehearsal.set("tier.restore.rehearsal", "false");
     rehearsal.start_again();

@@ -212,7 +212,7 @@ async fn a_sweep_during_the_check_is_no_damage() {
     has(&text, &format!("Checkpoint {} lacks nothing", number(&new)));
     let (is_good, text) = verify(&format!("--checkpoint {}", number(&old)));
     assert!(!is_good && !text.contains("lacks"), "{text}");
-    has(&text, "during the check, which is no damage");
+    has(&text, "during the check, which is harmless");
 }
 
 #[tokio::test(flavor = "multi_thread")]

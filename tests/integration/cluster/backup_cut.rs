@@ -145,7 +145,7 @@ async fn a_late_output_is_named_and_its_jobs_go_back_in_every_restore() {
     assert_jobs_go_back(&bucket, id);
 }
 
-/// Rehearses a restore, restores, and restores the restored cluster.
+/// Runs a test restore, restores, and restores the restored cluster.
 fn assert_jobs_go_back(bucket: &Bucket, mut id: String) {
     for (round, key) in [
         "tier.restore.rehearsal",

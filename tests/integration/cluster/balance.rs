@@ -115,9 +115,9 @@ async fn a_throttled_move_takes_its_time_and_no_write_waits_for_it() {
     let began = Instant::now();
     let started = reassign("--execute --throttle 1000");
     assert!(started.contains("throttle limit was set to 1000 B/s"));
-    // The move may have been sent to another broker than the one that `--verify` asks.
+    // The reassignment may have been sent to another broker than the one that `--verify` asks.
     cluster.wait_for("slow", |it| it.replicas.len() == 3).await;
-    // At this rate the move takes an hour, and so would a write that waits for it.
+    // At this rate the reassignment takes an hour, and so would a write that waits for it.
     let is_moving = || reassign("--verify --preserve-throttles").contains("still in progress");
     for _ in 0..3 {
         send_all(&cluster.producer(), "slow", None, &values("v", 1)).await;

@@ -71,7 +71,7 @@ async fn an_empty_replica_copies_no_history_and_then_serves_all_of_it() {
 
     assert!(cluster.broker_mut(1).stop().success());
     cluster.wait_for("t", |it| it.leader == Some(3)).await;
-    // The new leader knows the sequence of the producer only from the state of the history.
+    // The new leader knows the sequence of the producer only from the state of the remote segments.
     send_all(&producer, "t", Some(0), &values("new", 5)).await;
     wait_until_tiered(cluster.broker(3), "t", 105);
     let read = read_to_end(cluster.broker(3), "t", 0, &[]);

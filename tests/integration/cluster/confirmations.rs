@@ -1,5 +1,5 @@
-//! Each kind of confirmation survives a kill and a power loss of all brokers, and a doubt about one
-//! log destroys nothing in another.
+//! Each kind of acknowledgement survives a kill and a power loss of all brokers, and a doubt about
+//! one log destroys nothing in another.
 
 use std::fs;
 

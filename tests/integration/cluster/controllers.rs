@@ -34,7 +34,7 @@ const BOTH: &str = "broker,controller";
 const STANDALONE: &[&str] = &["--standalone"];
 const LATER: &[&str] = &["--no-initial-controllers"];
 
-/// The keys that the nodes of one cluster share, and a controller port for each node id.
+/// The configs that the nodes of one cluster share, and a controller port for each node id.
 struct Site {
     cluster_id: String,
     ports: BTreeMap<i32, u16>,

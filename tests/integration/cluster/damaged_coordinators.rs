@@ -61,7 +61,7 @@ async fn a_damaged_coordinator_waits_for_the_replica_that_has_the_offset() {
         flip(&cluster, node);
         let broker = cluster.broker_mut(node);
         broker.allow_error("no other replica in sync has them");
-        // The scrub may find the damage while the sound replica is down.
+        // The scrub may find the corruption while the sound replica is down.
         broker.allow_error("no reachable replica");
     }
     // One corrupt replica hands over to the other, and that one has no substitute.

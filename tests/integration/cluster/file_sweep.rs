@@ -1,4 +1,4 @@
-//! Each kind of damage to each kind of file in the log directory of broker 1.
+//! Each kind of corruption of each kind of file in the log directory of broker 1.
 //!
 //! The files of a partition are corrupt all at once, each in a partition of its own. Afterwards
 //! every replica must serve what it served before, and the corrupt files must be whole again.
@@ -70,7 +70,7 @@ const DAMAGES: [Damage; 6] = [
     Damage::Older,
 ];
 
-/// A partition in which one file gets one damage.
+/// A partition in which one file gets one kind of corruption.
 #[derive(Debug, Clone)]
 struct Case {
     topic: &'static str,

@@ -24,7 +24,7 @@ use crate::{
 /// Each record has a segment of its own.
 const ALL: [i64; 5] = [0, 1, 2, 3, 4];
 
-/// With the rate 0, only readers find the damage.
+/// With the rate 0, only readers find the corruption.
 fn start(scrub_rate: &'static str) -> Cluster {
     let settings = NODES.map(|it| {
         [

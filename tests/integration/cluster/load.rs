@@ -1,4 +1,5 @@
-//! Brokers measure their partitions, a rebalance relieves a hot broker, and no move fills a disk.
+//! Brokers measure their partitions, a rebalance relieves a hot broker, and no reassignment fills a
+//! disk.
 
 use std::process::{Command, Stdio};
 
@@ -26,7 +27,7 @@ async fn create_hot(cluster: &Cluster, assignment: &str) {
     }
 }
 
-/// The sorted leaders of `hot`, when all its moves and elections are over.
+/// The sorted leaders of `hot`, when all its reassignments and elections are over.
 async fn leaders(cluster: &Cluster, replicas: usize) -> Vec<i32> {
     let is_settled =
         |it: &Partition| it.replicas.len() == replicas && it.leader == Some(it.replicas[0]);

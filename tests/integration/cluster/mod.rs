@@ -6,7 +6,7 @@
 //! - [`degraded`]: the responses to clients and operators while replicas are missing.
 //! - [`disks`]: replicas that are corrupt, deleted or without space.
 //! - [`hung_disks`]: disks that stop answering.
-//! - [`file_sweep`]: each kind of damage to each kind of file.
+//! - [`file_sweep`]: each kind of corruption of each kind of file.
 //! - [`power_loss`]: all replicas lose what they have not synced.
 //! - [`damaged_coordinators`]: a changed bit in the log of a coordinator.
 //! - [`host_names`]: voters whose name gets another address.
@@ -23,8 +23,8 @@
 //! - [`restored_volumes`]: brokers whose volume comes back from a snapshot.
 //! - [`restored_and_moved`]: voters from a snapshot, and voters at new addresses.
 //! - [`membership`]: which nodes belong to the cluster, and which are refused.
-//! - [`moves`]: partitions that move to other brokers.
-//! - [`balance`]: which partitions should move, and how fast.
+//! - [`moves`]: reassignments of partitions.
+//! - [`balance`]: which partitions should be reassigned, and how fast.
 //! - [`operating`]: brokers that are drained and removed.
 //! - [`preparation`]: each answer about a config agrees with a real restart.
 //! - [`protected`]: mutual TLS and an authorizer between the brokers.

@@ -1,4 +1,4 @@
-//! Partitions that move to other brokers while they are written to (KIP-455), and leader changes.
+//! Reassignments of partitions that are written to (KIP-455), and leader changes.
 
 use std::collections::BTreeMap;
 

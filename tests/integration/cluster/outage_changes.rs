@@ -28,7 +28,7 @@ const USER: &str = "configs --describe --user NAME";
 /// is a topic, a group and a user that only this change has.
 #[rustfmt::skip]
 const CHANGES: &[(&str, &str, &str)] = &[
-    // The first one, so that its plan moves no topic of another change.
+    // The first one, so that its plan reassigns no topic of another change.
     ("/brokers/rebalance", "by=count", "topics --describe --topic NAME-uneven"),
     ("/topics/restore", "topic=NAME&name=NAME-new", "topics --list --topic NAME-new"),
     ("/topic/redrive", "topic=dlq.jobs&source=NAME", END),

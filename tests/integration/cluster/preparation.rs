@@ -1,5 +1,5 @@
 //! `--check`, AlterConfigs, restart-safety and `/readyz` agree with a real restart, after each kind
-//! of damage to each file that a start reads, and after each pair of changes of the listeners.
+//! of corruption of each file that a start reads, and after each pair of changes of the listeners.
 //!
 //! By default a part of the cases runs. `ODRADEK_ALL_CASES=1` runs them all.
 
@@ -255,7 +255,7 @@ async fn each_answer_about_a_damaged_file_agrees_with_a_restart() {
     use Damage::{Corrupt, Expired, Hanging, Missing};
     const ANY: &[Damage] = &[Missing, Corrupt, Hanging];
     const OF_KEYSTORE: &[Damage] = &[Missing, Corrupt, Hanging, Expired];
-    // Each file, its kinds of damage, and the one that always runs.
+    // Each file, its kinds of corruption, and the one that always runs.
     let files = [
         ("listener.pem", OF_KEYSTORE, Hanging),
         ("dynamic.pem", OF_KEYSTORE, Missing),

@@ -23,7 +23,7 @@ use odradek_protocol::messages::{
 
 use super::{Cluster, NODES};
 
-/// Each listener has its own authority, so a connection with the keys of the other one fails. The
+/// Each listener has its own CA, so a connection with the keys of the other one fails. The
 /// listener for clients keeps its name PLAINTEXT, and speaks SSL.
 fn start(of_brokers: &Authority, of_controllers: &Authority) -> Cluster {
     let settings: [(_, &str); _] = [

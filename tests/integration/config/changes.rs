@@ -27,7 +27,7 @@ use crate::{
     },
 };
 
-/// The keys that Kafka describes; see the first lines of the file.
+/// The configs that Kafka describes; see the first lines of the file.
 const KEYS_OF_KAFKA: &str = include_str!("keys_of_kafka.txt");
 
 /// The explicit configuration of a topic.
@@ -70,7 +70,7 @@ async fn keys_change_one_by_one_and_the_others_stay() {
         change(&[("cleanup.policy", SUBTRACT, Some("delete"))]),
         map(&[segment, ("cleanup.policy", "compact")])
     );
-    // Deleting a key that is not set succeeds.
+    // Deleting a config that is not set succeeds.
     assert_eq!(
         change(&[
             ("cleanup.policy", DELETE, None),
@@ -175,7 +175,7 @@ async fn each_resource_has_its_own_outcome_and_a_check_changes_nothing() {
     assert_eq!(state(), (changed, map(&[]), "6000".to_owned()));
 }
 
-/// Resource type and name, key, operation, value; the error code and a part of the message.
+/// Resource type and name, config, operation, value; the error code and a part of the message.
 type Refused<'a> = (
     i8,
     &'a str,
@@ -264,7 +264,7 @@ async fn what_is_named_twice_is_not_changed() {
     assert_eq!(own(&broker, "u"), map(&[("retention.ms", "5")]));
 }
 
-/// The synonyms of a key, highest precedence first: key, value, source.
+/// The synonyms of a config, highest precedence first: name, value, source.
 fn places(broker: &Broker, resource_type: i8, name: &str, key: &str) -> Vec<(String, String, i8)> {
     let found = described(broker, resource_type, name, key);
     let synonyms = found.synonyms.into_iter();
@@ -341,7 +341,7 @@ fn type_name(number: i8) -> &'static str {
     NAMES[usize::try_from(number).unwrap() - 1]
 }
 
-/// The described keys that Kafka's list lacks, apart from those of the bucket.
+/// The described configs that Kafka's list lacks, apart from those of the bucket.
 const OWN_KEYS: &[&str] = &[
     "errors.deadletterqueue.group.enable",
     "leader.racks",
@@ -451,7 +451,7 @@ async fn the_keys_described_are_kafkas_with_kafkas_types() {
         };
         unseen.remove(&key);
         assert_eq!(type_name(found.config_type), *kind, "{key:?}");
-        // Kafka can change all our dynamic keys too, except one that a new listener needs.
+        // Kafka can change all our dynamic configs too, except one that a new listener needs.
         let is_added = key == ("broker", "advertised.listeners");
         assert!(found.read_only || *can_change || is_added, "{key:?}");
     }

@@ -30,7 +30,7 @@ fn refused(command: &mut Command) -> Vec<String> {
     stderr.lines().map(str::to_owned).collect()
 }
 
-/// A broker with these keys over a directory and ports that it could use.
+/// A broker with these configs over a directory and ports that it could use.
 fn command(directory: &Path, overrides: &[&str]) -> Command {
     let mut command = Command::new(broker::binary());
     let data = directory.join("data");

@@ -1,4 +1,4 @@
-//! Dead letters: their content, and topics that cannot take them.
+//! Dead-letter records: their content, and topics that cannot take them.
 
 use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::records::{BatchBuilder, BatchRecords, Compression};
@@ -142,7 +142,7 @@ async fn letters_wait_through_a_restart_until_their_topic_exists_and_allows_them
     assert!(letters.iter().map(|it| it[1].len()).eq([100; 10]));
 }
 
-/// Rejects the last record of `batch`, and returns its letter's value.
+/// Rejects the last record of `batch`, and returns the value of its dead-letter record.
 fn copy_of_last(jobs: &Jobs, batch: BatchBuilder) -> String {
     let written = jobs.metric("dead_letters_total");
     jobs.append(batch.build().to_bytes());

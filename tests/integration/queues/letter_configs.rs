@@ -1,4 +1,4 @@
-//! The configs for dead letters: their checks, and the permissions of the client that sets them.
+//! The dead-letter configs: their checks, and the permissions of the client that sets them.
 
 use std::process::Command;
 
@@ -22,7 +22,7 @@ fn set(config: &str) -> String {
     format!("{ALTER} --add-config errors.deadletterqueue.{config}")
 }
 
-/// A queue whose worker is a super user. The user `shop` may only alter the group's configs.
+/// A share group whose worker is a super user. The user `shop` may only alter the group's configs.
 struct Shop {
     jobs: Jobs,
     address: String,
@@ -83,7 +83,7 @@ impl Shop {
         assert!(found == code && said.contains(text), "{command}: {said}");
     }
 
-    /// Rejects a record, and waits until its letter has failed.
+    /// Rejects a record, and waits until its dead-letter record has failed.
     fn reject_in_vain(&self, reject: impl FnOnce()) {
         let failures = || self.jobs.metric("dead_letter_failures_total");
         let before = failures();

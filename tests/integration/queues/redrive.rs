@@ -47,7 +47,8 @@ fn shows(broker: &Broker, command: &str, texts: &[&str]) {
     assert!(texts.iter().all(|it| output.contains(it)), "{output}");
 }
 
-/// Writes one batch to `dlq.jobs` in Kafka's format: a letter for each topic, offset and value.
+/// Writes one batch to `dlq.jobs` in Kafka's format: a dead-letter record for each topic, offset
+/// and value.
 pub(crate) fn write_letters(broker: &Broker, letters: &[(&str, i64, Option<&str>)]) {
     let mut batch = BatchBuilder::new();
     let mut wire = Wire::connect(broker);

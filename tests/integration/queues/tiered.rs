@@ -1,4 +1,4 @@
-//! A queue whose records are only in the bucket.
+//! A share partition whose records are only in the bucket.
 
 use super::{
     Jobs,

@@ -34,13 +34,13 @@ pub(crate) const FROM_FILE: i8 = 4;
 pub(crate) const DEFAULT: i8 = 5;
 pub(crate) const SET_FOR_GROUP: i8 = 8;
 
-/// Operations on a key.
+/// Operations on a config.
 pub(crate) const SET: i8 = 0;
 pub(crate) const DELETE: i8 = 1;
 pub(crate) const APPEND: i8 = 2;
 pub(crate) const SUBTRACT: i8 = 3;
 
-/// Changes to one resource; each is a key, an operation and a value.
+/// Changes to one resource; each is a config, an operation and a value.
 pub(crate) fn changes(
     resource_type: i8,
     name: &str,
@@ -87,14 +87,14 @@ pub(crate) fn alter(
         .collect()
 }
 
-/// Sets one key, which must succeed.
+/// Sets one config, which must succeed.
 #[track_caller]
 pub(crate) fn set(broker: &Broker, resource_type: i8, name: &str, key: &str, value: &str) {
     let change = changes(resource_type, name, &[(key, SET, Some(value))]);
     assert_eq!(alter(broker, vec![change], false), [accepted()]);
 }
 
-/// Deletes one key, which must succeed.
+/// Deletes one config, which must succeed.
 #[track_caller]
 pub(crate) fn delete(broker: &Broker, resource_type: i8, name: &str, key: &str) {
     let change = changes(resource_type, name, &[(key, DELETE, None)]);
@@ -127,7 +127,7 @@ pub(crate) fn describe(
     result.configs
 }
 
-/// One key of a resource.
+/// One config of a resource.
 pub(crate) fn described(
     broker: &Broker,
     resource_type: i8,
@@ -138,7 +138,7 @@ pub(crate) fn described(
     configs.into_iter().find(|found| found.name == key).unwrap()
 }
 
-/// Value and source of one key.
+/// Value and source of one config.
 pub(crate) fn value(broker: &Broker, resource_type: i8, name: &str, key: &str) -> (String, i8) {
     let found = described(broker, resource_type, name, key);
     (found.value.unwrap_or_default(), found.config_source)

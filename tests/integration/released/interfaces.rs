@@ -128,7 +128,7 @@ fn released_keys_keep_their_effect_type_and_default() {
                 today.insert(format!("{name} topic"));
             } else if let [_, kind, default, _, ..] = row[..] {
                 let kind = kind.split(',').next().unwrap();
-                let running = default.strip_suffix("; *running*");
+                let running = default.strip_suffix("; *dynamic*");
                 today.insert(name.to_owned());
                 today.insert(format!("{name} type {kind}"));
                 today.insert(format!("{name} default {}", running.unwrap_or(default)));

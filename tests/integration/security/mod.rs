@@ -30,7 +30,7 @@ use odradek_harness::wait::PATIENCE;
 /// The timeout of a call that must fail, in milliseconds.
 const SHORT: &str = "2000";
 
-/// A client's configuration in Java's keys.
+/// A client's configuration in Java's config names.
 type Keys<'a> = Vec<(&'a str, String)>;
 
 fn keys<'a>(port: u16, more: &[(&'a str, &str)]) -> Keys<'a> {

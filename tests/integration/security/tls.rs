@@ -91,7 +91,7 @@ async fn without_a_good_certificate_nobody_gets_in() {
     ] {
         refused(&client(keystore)).await;
     }
-    // A client that trusts another certificate authority cannot connect either.
+    // A client that trusts another CA cannot connect either.
     let other = trusting(&stranger, port);
     let reason = refusal(&other).await;
     assert!(reason.contains("invalid peer certificate"), "{reason}");

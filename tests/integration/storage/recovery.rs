@@ -1,4 +1,4 @@
-//! Recovery at startup after a clean stop, a crash, a power loss and disk damage.
+//! Recovery at startup after a clean stop, a crash, a power loss and disk corruption.
 
 use std::{
     fs::{self, File},
@@ -281,7 +281,7 @@ async fn a_clean_stop_leaves_nothing_to_recover() {
     assert_eq!(read(&broker, "clean", 2, 0, 500).len(), 500);
 }
 
-/// Damages a file as a crash can.
+/// Corrupts a file as a crash can.
 type Tear = fn(&Path);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -447,8 +447,8 @@ async fn damage_below_the_recovery_point_takes_only_its_own_partition_offline() 
     assert_eq!(batches(&fetch(&mut wire, damaged, 1, 0)).len(), 10);
 }
 
-/// The broker finds damage in an old segment only when a fetch reads it. That fetch gets an error,
-/// and all other fetches succeed.
+/// The broker finds corruption in an old segment only when a fetch reads it. That fetch gets an
+/// error, and all other fetches succeed.
 #[tokio::test(flavor = "multi_thread")]
 async fn damage_in_an_old_segment_fails_only_the_reads_that_meet_it() {
     let mut broker = Broker::start();
@@ -470,7 +470,7 @@ async fn damage_in_an_old_segment_fails_only_the_reads_that_meet_it() {
     let mut header = vec![0; 61];
     bytes.read_exact(&mut header).unwrap();
     let batch_bytes = BatchHeader::parse(&header).unwrap().total_len() as u64;
-    // Damages the length of the fourth batch, so the start of the next batch is unknown.
+    // Corrupts the length of the fourth batch, so the start of the next batch is unknown.
     flip(&file, 3 * batch_bytes + 8);
     broker.start_again();
     let mut wire = Wire::connect(&broker);

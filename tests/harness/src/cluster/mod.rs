@@ -66,7 +66,7 @@ struct Node {
     port: u16,
     folder: PathBuf,
     data: PathBuf,
-    /// The keys that take the place of those in the properties file.
+    /// The configs that take the place of those in the properties file.
     overrides: BTreeMap<String, String>,
     process: Option<Running>,
 }
@@ -290,7 +290,7 @@ impl Cluster {
         Ok(self.node(id)?.admin_port())
     }
 
-    /// Sets a key of a node's configuration, from its next start on.
+    /// Sets a config of a node, from its next start on.
     pub fn set_override(&mut self, id: i32, key: &str, value: &str) -> anyhow::Result<()> {
         let overrides = &mut self.node_mut(id)?.overrides;
         overrides.insert(key.to_owned(), value.to_owned());

@@ -153,7 +153,7 @@ async fn a_broker_that_has_not_heard_of_a_move_lists_it_all_the_same() {
         let strict = format!("configs --alter --topic {topic} --add-config min.insync.replicas=2");
         assert_eq!(crate::cli::said(cluster.broker(1), &strict, "").0, 0);
     }
-    // A move never ends while too few replicas are in sync.
+    // A reassignment never ends while too few replicas are in sync.
     cluster.broker_mut(3).stop();
     let admin = admin_of(cluster.broker(1));
     let mut wire = Wire::connect(&follower);
