@@ -41,11 +41,12 @@ as in Kafka. Sizes are in bytes. For times, the end of the key's name gives the 
 
 Without a file, the broker reads [environment variables](../operations/containers.md).
 
-## Changing keys while the broker runs
+## Dynamic configs
 
-Clients can change the keys that have *running* after their default, for one broker or for all
-brokers. Use `IncrementalAlterConfigs` or `kafka-configs.sh`. The new value is in effect when the
-response arrives:
+Clients can change the configs that have *dynamic* after their default, for one broker or for all
+brokers. [TLS and SASL configs](../operations/security.md#change-tls-and-sasl) are dynamic too, but
+only with the prefix `listener.name.NAME.`. Use `IncrementalAlterConfigs` or `kafka-configs.sh`. The
+new value is in effect when the response arrives:
 
     kafka-configs.sh --bootstrap-server 127.0.0.1:9092 --alter --entity-type brokers \\
         --entity-name 1 --add-config log.retention.ms=86400000
@@ -186,7 +187,7 @@ fn effective_row(out: &mut String, key: &Key) -> fmt::Result {
     };
     let kind = key.kind.name();
     let running = match key.update {
-        Update::WhileRunning => "; *running*",
+        Update::WhileRunning => "; *dynamic*",
         Update::AtStart => "",
     };
     let needs: Vec<_> = key.needs().iter().map(ToString::to_string).collect();

@@ -78,7 +78,7 @@ const IDENTITY: &[Key] = &[
         COUNT,
         Some("1"),
         "The id of this node, for clients and other nodes. It is stored in the log directory, and \
-         the broker refuses the folder of another node. Kafka has no default.",
+         the broker refuses the directory of another node. Kafka has no default.",
     ),
     key(
         "broker.id",

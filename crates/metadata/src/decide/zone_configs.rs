@@ -59,7 +59,7 @@ fn check_relay(image: &MetadataImage, topic: &str, has_store: bool) -> Result<()
         "is not possible for an internal topic. Set it on your own topics".to_owned()
     } else if !has_store {
         "needs a bucket, and the active controller has none for it. Set tier.relay.url on all \
-         brokers and controllers; tier.url serves too, except in a rehearsal"
+         brokers and controllers; tier.url serves too, except in a test restore"
             .to_owned()
     } else if known.len() < 2 {
         format!(

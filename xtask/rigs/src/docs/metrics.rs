@@ -28,7 +28,7 @@ rules. A metric with labels appears after its first event. A histogram has the s
 `_sum` and `_count`.
 
 Only a broker with a [bucket](../operations/tiering.md) has the metrics `odradek_tier_*`. It has
-`odradek_backup_*` unless it is a rehearsal or has `tier.backup.enable=false`.
+`odradek_backup_*` unless it is a test restore or has `tier.backup.enable=false`.
 ";
 
 /// A call that gets the name of a metric, then its description, and then maybe more arguments.

@@ -89,7 +89,7 @@ enum BackupFailure {
         oldest: i64,
         newest: i64,
     },
-    #[error("the cluster has deleted checkpoint {0} during the check, which is no damage")]
+    #[error("the cluster has deleted checkpoint {0} during the check, which is harmless")]
     Swept(i64),
     #[error("checkpoint {0} cannot be restored completely")]
     Lacking(i64),

@@ -306,7 +306,7 @@ pub(super) const KEYS: &[Key] = &[
         Kind::Long(0, i64::MAX),
         Some("8388608"),
         "Odradek only: the maximum bytes per second that the scrub reads from the disk. `0` \
-         pauses the scrub. Repairs of known damage have no limit.",
+         pauses the scrub. Repairs of known corruption have no limit.",
     )
     .while_running(),
     key(

@@ -18,8 +18,8 @@ pub(super) const KEYS: &[Key] = &[
         None,
         "Odradek only: the place for the short-lived objects of `replication.path=bucket`, written \
          like `tier.url`, whose endpoint and credentials it shares. If unset, `tier.url`, except \
-         in a rehearsal. Choose a bucket without versioning and Object Lock: uploads to another S3 \
-         bucket than that of `tier.url` have no SHA-256 checksum and an unsigned payload. All \
+         in a test restore. Choose a bucket without versioning and Object Lock: uploads to another \
+         S3 bucket than that of `tier.url` have no SHA-256 checksum and an unsigned payload. All \
          brokers and controllers need the same value.",
     ),
     key(
