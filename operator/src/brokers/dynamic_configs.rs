@@ -216,7 +216,7 @@ mod tests {
                 .any(|row| row.starts_with(&start) && row.contains(text))
         };
         for (key, default) in DYNAMIC_KEYS {
-            assert!(says(key, "*running*"), "{key}");
+            assert!(says(key, "*dynamic*"), "{key}");
             let (key, default) = match SYNONYMS.iter().rfind(|(name, ..)| name == key) {
                 Some((_, synonym, unit_ms)) => (
                     synonym,
@@ -238,7 +238,7 @@ mod tests {
     #[test]
     fn every_dynamic_key_of_the_broker_is_known_unless_config_must_not_set_it() {
         let rows = include_str!("../../../docs/reference/configuration.md").lines();
-        let rows = rows.filter(|row| row.contains("; *running*"));
+        let rows = rows.filter(|row| row.contains("; *dynamic*"));
         let keys = rows.filter_map(|row| row.split('`').nth(1));
         let others: Vec<_> = keys.filter(|key| !is_dynamic(key)).collect();
         let managed = [
