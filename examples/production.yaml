@@ -1,5 +1,6 @@
-# A cluster as one would run it for others: resources, a class of disks, and nodes of its own.
-# `kubectl explain kafkacluster.spec` tells more about each field.
+# A cluster as one would run it for others: TLS, logins and ACLs, resources, a class of disks, and nodes of its own.
+# `kubectl explain kafkacluster.spec` tells more about each field. Add your users as in secure.yaml, a bucket for the
+# backup (docs/operations/backups.md), and `podMonitor: true` if you run the Prometheus Operator.
 #
 # chart/production.yaml confines the operator to this cluster's namespace, and to that of an application:
 #
@@ -14,6 +15,9 @@ metadata: {name: events}
 spec:
   replicas: 5
   storage: {size: 500Gi, class: fast}
+  authorization: {enabled: true}
+  listeners:
+    - {name: apps, port: 9092, tls: true, authentication: scram}
   resources:
     requests: {cpu: 2, memory: 8Gi}
     limits: {memory: 8Gi}
