@@ -270,6 +270,6 @@ mod tests {
     fn saving_replaces_the_earlier_figures_of_the_page() {
         let page = markdown::with_part(&workspace::read(PAGE).unwrap(), BEGIN, "OLD").unwrap();
         let page = markdown::with_part(&page, BEGIN, "NEW").unwrap();
-        assert!(page.contains("NEW") && !page.contains("OLD") && page.contains("## Scalability"));
+        assert!(page.contains("NEW") && !page.contains("OLD") && page.contains("## Mirrors"));
     }
 }
