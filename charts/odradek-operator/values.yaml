@@ -37,7 +37,8 @@ crds:
 
 nodes:
   # Lets the operator read nodes, StorageClasses and PersistentVolumes, to find zones, dead nodes and
-  # lost volumes. If false, you can list the zones in each KafkaCluster.
+  # lost volumes. If false, you can list the zones in each KafkaCluster. An operator that is limited
+  # to some namespaces also needs it to read Namespaces and the policies of network plugins.
   read: true
 
 volumes:

@@ -45,6 +45,10 @@ changing an object's owner needs it. No owner reference sets blockOwnerDeletion,
 - apiGroups: [""]
   resources: [pods/eviction]
   verbs: [create]
+# Only the log of a Connect worker shows that a source waits for a missing topic.
+- apiGroups: [""]
+  resources: [pods/log]
+  verbs: [get]
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
   verbs: [list, watch, patch{{ if and .Values.nodes.read .Values.volumes.replace }}, delete{{ end }}]
@@ -141,6 +145,22 @@ changing an object's owner needs it. No owner reference sets blockOwnerDeletion,
   verbs: [get]
 {{- end }}
 
+{{/* Cluster-wide, so that a cluster's NetworkPolicy opens nothing that one of these closes. */}}
+{{- define "operator.rules.policies" }}
+- apiGroups: [cilium.io]
+  resources: [ciliumnetworkpolicies, ciliumclusterwidenetworkpolicies]
+  verbs: [list]
+- apiGroups: [crd.projectcalico.org, projectcalico.org]
+  resources: [networkpolicies, globalnetworkpolicies, tiers]
+  verbs: [list]
+- apiGroups: [crd.antrea.io]
+  resources: [networkpolicies, clusternetworkpolicies]
+  verbs: [list]
+- apiGroups: [policy.networking.k8s.io]
+  resources: [baselineadminnetworkpolicies, clusternetworkpolicies]
+  verbs: [list]
+{{- end }}
+
 {{/* Cluster-wide, with nodes.read. */}}
 {{- define "operator.rules.nodes" }}
 - apiGroups: [""]
@@ -154,12 +174,11 @@ changing an object's owner needs it. No owner reference sets blockOwnerDeletion,
   verbs: [get{{ if .Values.volumes.replace }}, list, watch, patch{{ end }}]
 {{- end }}
 
-{{/* Cluster-wide, to save the PVs of a deleted namespace whose Role is gone already. */}}
+{{/* Cluster-wide, to save the PVs and revoke the users of a deleted namespace, whose Role is gone. */}}
 {{- define "operator.rules.lockout" }}
-{{- if and .Values.volumes.replace (.Values.namespaces).managed }}
+{{- if (.Values.namespaces).managed }}
 - apiGroups: [""]
   resources: [namespaces]
-  resourceNames: {{ toJson .Values.namespaces.managed }}
   verbs: [get]
 {{- end }}
 {{- end }}

@@ -16,7 +16,7 @@ metadata:
 {{- range $namespaces.managed }}
 {{- include "operator.role" (list $ $name . "managed") }}
 {{- else }}
-{{- include "operator.role" (list $ $name "" "managed" "definitions") }}
+{{- include "operator.role" (list $ $name "" "managed" "definitions" "policies") }}
 {{- end }}
 {{- range $namespaces.applications }}
 {{- include "operator.role" (list $ $name . "applications") }}
@@ -32,5 +32,5 @@ metadata:
 {{- end }}
 {{- end }}
 {{- if .Values.nodes.read }}
-{{- include "operator.role" (list . (print $own "-" $name "-nodes") "" "nodes" "definitions" "lockout") }}
+{{- include "operator.role" (list . (print $own "-" $name "-nodes") "" "nodes" "definitions" "policies" "lockout") }}
 {{- end }}

@@ -5,6 +5,7 @@
 //! - `copies`: the values of Secrets, as files in the workers' pods
 //! - `plan`: how a connector differs from its KafkaConnector
 //! - `changes`: sends the changes, and remembers their outcomes
+//! - `missing_topics`: the source tasks that wait for a topic
 //! - `status`: the status of a KafkaConnector
 //!
 //! Invariants:
@@ -16,6 +17,7 @@
 mod changes;
 pub mod config;
 mod copies;
+mod missing_topics;
 mod plan;
 mod reconcile;
 mod status;

@@ -20,6 +20,7 @@ use super::{
     changes::{Attempt, Changes},
     config::{self, Config},
     copies::{self, Allowed, Copies, LastNamed, Sources},
+    missing_topics::MissingTopics,
     plan::{self, Change},
     status::{self, Observed},
 };
@@ -54,6 +55,7 @@ type Resource = Arc<Stored<KafkaConnector>>;
 pub struct Memory {
     changes: Changes,
     files: LastNamed,
+    topics: MissingTopics,
     /// The serving processes of workers, each with the last version of the files that it had.
     versions: BTreeMap<String, Option<String>>,
 }
@@ -121,6 +123,7 @@ impl<'a, B> Pass<'a, B> {
         let has_files = !(works.iter())
             .any(|it| it.is_revoked || it.config.as_ref().is_ok_and(needs_files))
             || Box::pin(self.spread(&store, &version, memory)).await;
+        Box::pin(memory.topics.refresh(&store, self.workers, listed)).await;
 
         let mut statuses = Vec::new();
         let mut is_busy = false;
@@ -130,6 +133,8 @@ impl<'a, B> Pass<'a, B> {
                 status::end_restarts(&mut status);
             }
             let hindrance = self.advance(work, &mut status, has_files, (rest, &copies), memory);
+            let hindrance =
+                hindrance.or_else(|| memory.topics.hindrance(&work.name, work.present?, &copies));
             let of_tasks = self.describe(work, &copies, &mut status);
             let metadata = &work.resource.metadata;
             let now = (self.context.now)();

@@ -43,7 +43,7 @@ pub(super) struct Holder {
     namespace: String,
     name: String,
     pub(super) uid: String,
-    created: Option<Time>,
+    pub(super) created: Option<Time>,
     cluster_uid: Option<String>,
     password: Option<String>,
     /// Whether the KafkaUser went with its CRD, its namespace or its cluster.

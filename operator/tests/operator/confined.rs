@@ -5,15 +5,18 @@ use std::time::Duration;
 
 use http::StatusCode;
 use odradek_operator::run::Scope;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::{
+    definitions::CREATED,
     storage::VOLUMES,
     user_namespaces::{TOPICS, put_tenant, put_topic, shared},
     users::{USERS, path},
     world::World,
 };
+
+const NAMESPACES: &str = "/api/v1/namespaces";
 
 /// Runs the operator until `story` ends.
 async fn operate(world: &World, story: impl Future<Output = ()>) {
@@ -37,6 +40,10 @@ fn remove_role(world: &World, namespace: &str) {
     world.server.refuse(&paths, StatusCode::FORBIDDEN);
 }
 
+fn put_namespace(world: &World, metadata: &Value) {
+    (world.server).put(NAMESPACES, json!({ "metadata": metadata }));
+}
+
 fn topics(world: &World) -> Vec<String> {
     let existing = world.brokers.existing.lock();
     let names = existing.topics.keys();
@@ -51,6 +58,7 @@ async fn tenants() -> World {
     let world = shared(json!([])).await;
     world.change(json!({ "topicDeletion": { "gracePeriodSeconds": 0 } }));
     for namespace in ["shop", "bank", "stranger"] {
+        put_namespace(&world, &json!({ "name": namespace }));
         put_topic(&world, &format!("{namespace}/of-{namespace}"));
         put_tenant(&world, &format!("{namespace}/app"), json!({}));
     }
@@ -128,6 +136,42 @@ async fn a_namespace_without_its_role_holds_up_no_other_and_loses_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_users_of_a_deleted_namespace_are_revoked_although_its_role_went_first() {
+    let later = "2026-01-01T00:00:00Z";
+    let bank = |field: &str, time| Some(json!({ "name": "bank", field: time }));
+    for (namespace, is_readable, is_revoked) in [
+        (None, true, true),
+        (bank("deletionTimestamp", later), true, true),
+        (bank("creationTimestamp", later), true, true),
+        (bank("creationTimestamp", CREATED), true, false),
+        (None, false, false),
+    ] {
+        let world = tenants().await;
+        let created = json!({ "metadata": { "creationTimestamp": CREATED } });
+        world.server.patch(&path(USERS, "bank/app"), created);
+        operate(&world, pause()).await;
+        remove_role(&world, "bank");
+        operate(&world, async {
+            pause().await;
+            assert_eq!(world.account_names(), ["bank_app", "shop_app"]);
+            let path = format!("{NAMESPACES}/bank");
+            match &namespace {
+                Some(metadata) => put_namespace(&world, metadata),
+                None => world.server.delete(&path),
+            }
+            if !is_readable {
+                world.server.refuse(&path, StatusCode::FORBIDDEN);
+            }
+            sleep(Duration::from_secs(40)).await;
+        })
+        .await;
+        let expected = &["bank_app", "shop_app"][usize::from(is_revoked)..];
+        assert_eq!(world.account_names(), expected, "{namespace:?}");
+        assert_eq!(topics(&world), ["bank", "shop"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_deletion_that_cannot_be_checked_keeps_its_topic_and_delays_no_other() {
     let world = tenants().await;
     operate(&world, async {
@@ -175,9 +219,7 @@ async fn pvs_are_saved_if_their_namespace_deletes_the_role_first() {
         operate(&world, async {
             pause().await;
             let metadata = json!({ "name": "default", "deletionTimestamp": deleted });
-            world
-                .server
-                .put("/api/v1/namespaces", json!({ "metadata": metadata }));
+            put_namespace(&world, &metadata);
             remove_role(&world, "default");
             world.mark_deleted(&World::pod(0));
             sleep(Duration::from_millis(50)).await;

@@ -6,7 +6,8 @@ use tokio::time::Instant;
 
 use super::{
     connect_world::{Pipes, path},
-    memory_workers::{COPIES, Connector, DELAY, has_copy},
+    memory_workers::{COPIES, Connector, DELAY, has_copy, pod_path},
+    topic_world::reason,
 };
 
 const PASSWORD: &str = "${secrets:database:password}";
@@ -248,6 +249,40 @@ async fn a_failed_task_shows_its_first_cause_and_restarts_with_a_backoff() {
 }
 
 /// Report 12542: a failed connector does not stop.
+/// The warning is that of a worker of Kafka 4.3.1.
+#[tokio::test(start_paused = true)]
+async fn a_source_whose_topic_is_missing_is_not_ready_and_keeps_its_task() {
+    let mut pipes = with_orders().await;
+    pipes.put_connector("orders-0", json!({}));
+    pipes.until("orders-0", "Running").await;
+    pipes.workers.take_changes();
+    let warn = |pipes: &Pipes, topic: &str, seconds: u32| {
+        let lines = (0..seconds).map(|second| {
+            format!(
+                "2026-01-01T00:00:{second:02}.000000001Z 2026-01-01T00:00:{second:02},000 WARN \
+                 [Producer clientId=connector-producer-orders-0, transactionalId=g-orders-0] The \
+                 metadata response from the cluster reported a recoverable issue with correlation \
+                 id 6 : {{a=LEADER_NOT_AVAILABLE, {topic}=UNKNOWN_TOPIC_OR_PARTITION}} \
+                 (org.apache.kafka.clients.NetworkClient)"
+            )
+        });
+        let log = Vec::from_iter(lines).join("\n");
+        (pipes.world.server).set_log(pod_path("pipes-worker-1"), log);
+    };
+    warn(&pipes, "being-created", 3);
+    pipes.run(60).await;
+    assert_eq!(reason(&pipes.status("orders")), "Running");
+
+    warn(&pipes, "db.hunter-1", 15);
+    let message = pipes.until("orders", "WaitingForTopic").await;
+    assert!(message.contains("db.[hidden] does not exist"), "{message}");
+    assert_eq!(reason(&pipes.status("orders-0")), "Running");
+
+    warn(&pipes, "", 0);
+    pipes.until("orders", "Running").await;
+    assert_eq!(pipes.workers.take_changes(), [""; 0]);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_failed_connector_stops() {
     let mut pipes = with_orders().await;

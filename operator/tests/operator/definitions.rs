@@ -73,7 +73,11 @@ impl ApiServer {
     }
 
     pub(crate) fn install_cilium(&self) {
-        self.put("", groups(&["kafka.odradek.io", "cilium.io"]));
+        self.install_groups(&["cilium.io"]);
+    }
+
+    pub(crate) fn install_groups(&self, names: &[&str]) {
+        self.put("", groups(&[&["kafka.odradek.io"], names].concat()));
     }
 
     pub(crate) fn remove_strimzi(&self) {

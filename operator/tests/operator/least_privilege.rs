@@ -23,6 +23,7 @@ const SCENARIOS: &[&str] = &[
     "least_privilege::optional_objects",
     "mirrors::credentials_and_their_changes",
     "openshift_routes::brokers_advertise_the_hosts",
+    "plugin_policies::",
     "preflight::an_image_is_pulled_first",
     "preflight::every_quota_is_checked",
     "repairs::a_local_volume_is_retained_and_replaced",

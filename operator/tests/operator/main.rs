@@ -94,6 +94,7 @@ mod openshift_routes;
 mod own_authority;
 mod permissions;
 mod placement;
+mod plugin_policies;
 mod policies;
 mod pool_accidents;
 mod pools;

@@ -98,7 +98,7 @@ pub(crate) fn check(request: &Parts, is_watch: bool, object_exists: bool) {
         _ if parts.len() == 1 => &["deletecollection"],
         _ => &["delete"],
     };
-    let role = role(namespace, resource);
+    let role = role(namespace, group, resource);
     for &verb in verbs {
         let needed = Permission {
             role,
@@ -116,8 +116,10 @@ pub(crate) fn check(request: &Parts, is_watch: bool, object_exists: bool) {
 }
 
 /// The role for a request, by the namespaces that the scenarios of `least_privilege` use.
-fn role(namespace: Option<&str>, resource: &str) -> &'static str {
+fn role(namespace: Option<&str>, group: &str, resource: &str) -> &'static str {
+    let mut policies = GRANTED.iter().filter(|it| it.role == "policies");
     match (namespace, resource) {
+        _ if policies.any(|it| it.group == group) => "policies",
         (_, "leases") => "election",
         (_, "nodes" | "persistentvolumes" | "storageclasses") => "nodes",
         (_, "customresourcedefinitions") => "definitions",

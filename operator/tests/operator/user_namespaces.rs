@@ -218,6 +218,8 @@ async fn a_namespace_that_is_no_longer_allowed_loses_its_accounts_until_it_is_al
 #[tokio::test(start_paused = true)]
 async fn an_operator_for_one_namespace_keeps_the_accounts_of_allowed_namespaces() {
     let world = shared(json!([])).await;
+    let namespace = json!({ "metadata": { "name": "shop" } });
+    world.server.put("/api/v1/namespaces", namespace);
     put_tenant(&world, "shop/app", json!({}));
     put_tenant(&world, "bank/app", json!({}));
     run(&world).await;

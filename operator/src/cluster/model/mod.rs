@@ -9,6 +9,7 @@
 //! - [`scheduling`], [`storage_class`], [`zone_choice`]: where pods and volumes can be
 //! - [`endpoint`], `endpoint_checks`: one address of a listener, and the mistakes in its settings
 //! - [`firewall`]: how much the NetworkPolicy closes
+//! - `selectors`: whether the selector of another policy may select a broker
 //! - [`network`], `listener_keys`: the listeners, and their keys in `spec.config`
 //! - [`transition`]: the step from the running listeners towards the wanted ones
 //! - `listener_checks`: mistakes in the listeners
@@ -50,6 +51,7 @@ pub mod restore;
 pub(crate) mod rollout;
 pub mod roster;
 pub mod scheduling;
+pub(crate) mod selectors;
 mod storage_checks;
 pub mod storage_class;
 pub mod task;

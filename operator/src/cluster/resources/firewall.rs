@@ -4,24 +4,22 @@
 //! - No default cuts off a client of a cluster that is older than the default.
 //! - Policies add up, so no default creates one for brokers that another policy selects. A new
 //!   cluster keeps the one that it has, because the other policy may only be meant to extend it.
+//! - Policies that the operator may not read change no decision.
 
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::networking::v1::NetworkPolicy;
-use kube::{
-    Api, Client, ResourceExt,
-    api::ListParams,
-    core::{Selector, SelectorExt},
-};
+use kube::{Api, Client, ResourceExt, api::ListParams};
 use serde_json::json;
 
-use super::{build, ownership::is_ours, vintage};
+use super::{build, ownership::is_ours, plugin_policies::Plugins, vintage};
 use crate::{
     cluster::{
         model::{
             firewall::{Firewall, is_unguarded, patterns},
             metadata::is_dns_label,
             names::ADMIN_PORT,
+            selectors::may_select,
             validate::ValidCluster,
         },
         observe::objects::{Observed, api},
@@ -29,22 +27,6 @@ use crate::{
     crd::{cluster::KafkaClusterSpec, warnings::Warning},
     kubernetes::manifest::Kind,
 };
-
-/// The API groups of other policies for pods, which the operator may not read.
-const OTHER_POLICY_GROUPS: [&str; 5] = [
-    "cilium.io",
-    "crd.antrea.io",
-    "crd.projectcalico.org",
-    "policy.networking.k8s.io",
-    "projectcalico.org",
-];
-
-/// The labels that Kubernetes adds to the template of a StatefulSet.
-const ADDED_LABELS: [&str; 3] = [
-    "apps.kubernetes.io/pod-index",
-    "controller-revision-hash",
-    "statefulset.kubernetes.io/pod-name",
-];
 
 /// Fits the firewall of a new cluster to the one that exists, and adds the warnings.
 pub(crate) async fn decide(
@@ -62,8 +44,8 @@ pub(crate) async fn decide(
         spec.network_policy.is_some() || listeners.any(|it| !it.network_policy_peers.is_empty());
     if !is_specified && !vintage::has_had_policy(&cluster.origin, observed) {
         let mut other = other_policy(client, cluster, observed).await?;
-        if is_older && other.is_none() {
-            other = other_policy_group(client).await?;
+        if other.is_none() {
+            other = Box::pin(plugin_policy(client, cluster, observed)).await?;
         }
         if let Some(other) = other {
             let message = format!(
@@ -176,30 +158,30 @@ async fn other_policy(
     Ok(first.map(|it| format!("the NetworkPolicy {it}")))
 }
 
-/// A selector that cannot be read counts as one that matches, like a label that pods get later.
 fn may_limit_ingress(policy: &NetworkPolicy, labels: &BTreeMap<String, String>) -> bool {
     let spec = policy.spec.clone().unwrap_or_default();
-    let mut selector = spec.pod_selector.unwrap_or_default();
-    let is_known = |key: &String| !ADDED_LABELS.contains(&key.as_str());
-    selector
-        .match_labels
-        .get_or_insert_default()
-        .retain(|key, _| is_known(key));
-    selector
-        .match_expressions
-        .get_or_insert_default()
-        .retain(|it| is_known(&it.key));
     let types = spec.policy_types.unwrap_or_default();
     (types.is_empty() || types.iter().any(|it| it == "Ingress"))
-        && Selector::try_from(selector)
-            .ok()
-            .is_none_or(|it| it.matches(labels))
+        && may_select(&json!(spec.pod_selector), labels)
 }
 
-/// Names an installed kind of policy that a rule for all pods could override.
-async fn other_policy_group(client: &Client) -> kube::Result<Option<String>> {
-    let groups = client.list_api_groups().await?.groups.into_iter();
-    let mut names = groups.map(|it| it.name);
-    let found = names.find(|it| OTHER_POLICY_GROUPS.contains(&it.as_str()));
-    Ok(found.map(|it| format!("a policy of {it}")))
+/// Names a policy of a network plugin that the cluster's own could override.
+async fn plugin_policy(
+    client: &Client,
+    cluster: &ValidCluster,
+    observed: &Observed,
+) -> kube::Result<Option<String>> {
+    let plugins = Plugins::discover(client).await?;
+    // The policy of an older cluster admits all pods to most ports, so it has little to gain.
+    if vintage::is_older(&cluster.origin, observed) {
+        return Ok(plugins.any_policy());
+    }
+    match plugins.find(client, cluster).await {
+        // To yield to every installed plugin would open each new cluster to all pods.
+        Err(kube::Error::Api(status)) if status.code == 403 => {
+            let has_yielded = vintage::has_gone_without_policy(&cluster.origin, observed);
+            Ok(plugins.any_policy().filter(|_| has_yielded))
+        }
+        found => found,
+    }
 }

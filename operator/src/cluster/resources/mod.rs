@@ -10,6 +10,7 @@
 //! - `late_revocation`: lets running brokers get CRLs with a roll that happens anyway
 //! - `vintage`: whether the cluster is older than the present defaults
 //! - `firewall`: how much its NetworkPolicy may close and open
+//! - `plugin_policies`: the policies of network plugins that it would override
 //! - `ephemeral`: keeps ephemeral and persistent storage apart
 //! - `restore`: the settings of a restore, and the pods that lack them
 //! - [`build`]: the objects that the specification asks for
@@ -47,6 +48,7 @@ pub(crate) mod optional;
 pub(crate) mod ownership;
 pub mod placement;
 pub mod plan;
+mod plugin_policies;
 pub(crate) mod recreate;
 pub(crate) mod relocation;
 pub(crate) mod restore;

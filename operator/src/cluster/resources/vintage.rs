@@ -38,6 +38,11 @@ pub(super) fn has_had_policy(origin: &Origin, observed: &Observed) -> bool {
     marks(origin, observed).contains(&Some(WITH_POLICY))
 }
 
+/// Whether a new cluster exists, and has no NetworkPolicy on purpose.
+pub(super) fn has_gone_without_policy(origin: &Origin, observed: &Observed) -> bool {
+    marks(origin, observed).contains(&Some(WITHOUT_POLICY))
+}
+
 /// Adds the mark to a wanted object.
 pub(super) fn mark(manifest: &mut Manifest, cluster: &ValidCluster, observed: &Observed) {
     if MARKED.contains(&manifest.kind) && !is_older(&cluster.origin, observed) {

@@ -63,7 +63,7 @@ use crate::{
 
 /// The pause before a user that waits for something is checked again.
 const WAIT: Duration = Duration::from_secs(10);
-/// The pause before a refused change is tried again.
+/// The pause before a refused change is tried again, or a hidden namespace is read again.
 const RETRY: Duration = Duration::from_secs(30);
 /// The pause before the quiet period of a deleted user is checked again.
 const SOON: Duration = Duration::from_secs(1);
@@ -72,7 +72,8 @@ const SOON: Duration = Duration::from_secs(1);
 pub struct Users<'a> {
     /// All KafkaUsers of the allowed namespaces. Other managed accounts are removed.
     pub admitted: &'a [Arc<KafkaUser>],
-    /// Whether the cluster allows a namespace that the operator cannot see. Its accounts stay.
+    /// Whether the cluster allows a namespace that the operator cannot see. Its accounts stay
+    /// until it is deleted.
     pub is_hidden: &'a (dyn Fn(&str) -> bool + Sync),
     /// The KafkaUsers that the watch saw go.
     pub departures: &'a Departures,
@@ -138,6 +139,8 @@ pub async fn reconcile<B: Brokers>(
     let spared = pass.spare(&ledger, &works, users, &mut holders).await?;
     if spared.values().any(|it| *it == Spared::Undecided) {
         result.pause = SOON;
+    } else if spared.values().any(|it| *it == Spared::Hidden) {
+        result.pause = RETRY;
     }
     pass.revoke(&works, &spared, &holders);
     result

@@ -2,12 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kube::ResourceExt;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::{Client, ResourceExt};
 use serde_json::Value;
 
 use super::{Pass, Users, Work};
 use crate::{
     brokers::{Brokers, accounts::Account},
+    cluster::observe::objects::namespaces,
     crd::{
         admission::{self, admit},
         user::{Credential, KafkaUser},
@@ -23,7 +25,7 @@ use crate::{
         ledger::Ledger,
         names::account_name,
         plan::{is_marker, placeholder},
-        retention::{self, Holders},
+        retention::{self, Holder, Holders},
         status::is_open_without_acls,
     },
 };
@@ -33,7 +35,7 @@ use crate::{
 pub(super) enum Spared {
     /// The cluster goes too.
     WithCluster,
-    /// The operator cannot see its namespace.
+    /// The operator cannot see the KafkaUsers of its namespace, which may still exist.
     Hidden,
     /// It is revoked, perhaps in place of Strimzi's, and that must give nobody more rights.
     Placeholder,
@@ -41,6 +43,38 @@ pub(super) enum Spared {
     Undecided,
     /// The KafkaUser went with its CRD or its cluster.
     Retained,
+}
+
+/// A namespace whose KafkaUsers the operator cannot see. Its deletion takes the operator's Role.
+enum Hidden {
+    Deleted,
+    /// It exists since this time; `None` if the operator cannot read it.
+    Present(Option<Time>),
+}
+
+impl Hidden {
+    /// A failure holds up no other user.
+    async fn read(client: &Client, name: &str) -> Self {
+        match namespaces(client).get_opt(name).await {
+            Ok(Some(it)) if it.metadata.deletion_timestamp.is_none() => {
+                Self::Present(it.creation_timestamp())
+            }
+            Ok(_) => Self::Deleted,
+            Err(error) => {
+                tracing::debug!(namespace = name, "read the namespace: {error}");
+                Self::Present(None)
+            }
+        }
+    }
+
+    /// A namespace that is younger than a KafkaUser has only the name of that user's.
+    fn may_have(&self, holder: Option<&Holder>) -> bool {
+        match (self, holder.and_then(|it| it.created.as_ref())) {
+            (Self::Deleted, _) => false,
+            (Self::Present(Some(since)), Some(created)) => since <= created,
+            (Self::Present(_), _) => true,
+        }
+    }
 }
 
 impl<B: Brokers> Pass<'_, B> {
@@ -76,12 +110,16 @@ impl<B: Brokers> Pass<'_, B> {
         let is_ambiguous = strimzi::is_beside(client, self.cluster)
             .await
             .map_err(failed("API groups"))?;
+        let mut hidden = BTreeMap::new();
         for (account, namespace, existing) in unclaimed {
+            if (users.is_hidden)(namespace) && !hidden.contains_key(namespace) {
+                hidden.insert(namespace, Hidden::read(client, namespace).await);
+            }
             let closes = !placeholder(&existing, is_open).acls.is_empty();
             let holder = holders.get(account);
             let why = if cluster.is_none() {
                 Spared::WithCluster
-            } else if (users.is_hidden)(namespace) {
+            } else if hidden.get(namespace).is_some_and(|it| it.may_have(holder)) {
                 Spared::Hidden
             } else if admit(admission::Kind::User, namespace, &key, Some(self.cluster)).is_err() {
                 continue;

@@ -53,6 +53,8 @@ struct State {
     /// Whether Services get node ports and load balancers. Otherwise tests give them their own.
     allocates: bool,
     witness: Option<Witness>,
+    /// The last lines of the pods' logs, by the path of the pod.
+    logs: BTreeMap<String, String>,
 }
 
 /// One event for the watches of its object.
@@ -88,6 +90,11 @@ impl ApiServer {
     /// Shows the objects to `witness` after each write of the operator.
     pub(crate) fn show_writes(&self, witness: impl Fn(&str, &Objects) + Send + 'static) {
         self.state.lock().witness = Some(Box::new(witness));
+    }
+
+    /// Sets the last lines of a pod's log.
+    pub(crate) fn set_log(&self, pod: String, lines: String) {
+        self.state.lock().logs.insert(pod, lines);
     }
 
     /// Reads the objects without a copy.

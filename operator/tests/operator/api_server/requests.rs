@@ -53,6 +53,11 @@ impl ApiServer {
         if is_watch {
             return Ok(Response::new(self.watch(&path, query, &state)));
         }
+        if let Some(pod) = path.strip_suffix("/log") {
+            assert_eq!(parameter(query, "timestamps"), Some("true"));
+            let log = state.logs.get(pod).cloned().unwrap_or_default();
+            return Ok(Response::new(log.into()));
+        }
         if parts.method == Method::POST
             && path.ends_with("/pods")
             && let Some((status, answer)) = crate::preflight::admit(&state.objects, query, &body)
@@ -157,9 +162,14 @@ fn parameter<'a>(query: &'a str, name: &str) -> Option<&'a str> {
 
 /// The lists that the operator asks for, by the last segment of their path.
 const LISTS: &[&str] = &[
+    "baselineadminnetworkpolicies",
     "certificates",
+    "ciliumclusterwidenetworkpolicies",
+    "ciliumnetworkpolicies",
+    "clusternetworkpolicies",
     "configmaps",
     "events",
+    "globalnetworkpolicies",
     "ingresses",
     "kafkaclusters",
     "kafkaconnectors",
@@ -180,6 +190,7 @@ const LISTS: &[&str] = &[
     "services",
     "statefulsets",
     "storageclasses",
+    "tiers",
     "tlsroutes",
 ];
 
