@@ -85,6 +85,13 @@ fn election(cluster: &Cluster) -> Option<Value> {
     (election["waits_for"] == json!([3])).then(|| election.take())
 }
 
+fn wait_until_copied_or_waiting(cluster: &Cluster, log: &[u8]) {
+    wait::until("broker 1 has all records, or the partition waits", || {
+        let is_copied = fs::read(log_file(cluster.broker(1), "t")).ok()? == log;
+        (is_copied || election(cluster).is_some()).then_some(())
+    });
+}
+
 fn wait_for_election(cluster: &Cluster) -> Value {
     wait::until("two replicas have reported their logs", || {
         election(cluster)
@@ -92,16 +99,15 @@ fn wait_for_election(cluster: &Cluster) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restored_leader_copies_from_one_synced_replica_without_the_third() {
+async fn a_restored_leader_copies_from_a_synced_replica_after_a_reboot_of_all() {
     let mut cluster = Cluster::start();
     let log = restore_last_leader(&mut cluster).await;
     for node in NODES {
         reboot(&cluster, node);
     }
     start(&mut cluster, &[1, 2]);
-    wait::until("broker 1 has every record", || {
-        (fs::read(log_file(cluster.broker(1), "t")).ok()? == log).then_some(())
-    });
+    // If broker 2 registers first, it leaves the ISR, and broker 3 could have more records.
+    wait_until_copied_or_waiting(&cluster, &log);
     start(&mut cluster, &[3]);
     wait_until_all_have(&cluster, &log).await;
 }
@@ -136,10 +142,7 @@ async fn a_restored_leader_that_seems_complete_loses_the_partition() {
     reboot(&cluster, 2);
     start(&mut cluster, &[1, 2]);
     // If broker 1 registers while the others count as in sync, it is not eligible either.
-    wait::until("broker 1 has all records, or the partition waits", || {
-        let is_copied = || Some(fs::read(log_file(cluster.broker(1), "t")).ok()? == log);
-        (is_copied()? || election(&cluster).is_some()).then_some(())
-    });
+    wait_until_copied_or_waiting(&cluster, &log);
     start(&mut cluster, &[3]);
     wait_until_all_have(&cluster, &log).await;
 }

@@ -12,6 +12,9 @@
 //! their brokers may have failed first. An empty one confirms no records, because its disk or its
 //! folder may be new.
 //!
+//! No replica is dispensable if the reports show a sign of a snapshot: a log lacks committed
+//! records, or would replace records of a later leader epoch.
+//!
 //! After a recovery of the quorum, the last known ISR may be outdated. No replica is dispensable
 //! then, and a log with a forgotten leader epoch is newer than that ISR.
 
@@ -97,7 +100,10 @@ impl<'a> LogComparison<'a> {
             if !expected.is_empty() {
                 return Err(Obstacle::WaitsFor(expected));
             }
-            return self.best_active().ok_or(Obstacle::Diverged);
+            let best = self.best_active().ok_or(Obstacle::Diverged)?;
+            if !self.replaces_later_epoch(best) {
+                return Ok(best);
+            }
         }
         let replicas = self.partition.replicas.iter().copied();
         let missing: Vec<_> = replicas.filter(|id| self.could_have_more(*id)).collect();
@@ -126,8 +132,23 @@ impl<'a> LogComparison<'a> {
             self.is_isr_in_doubt() || self.expects_report() || witnesses.count() < enough.max(2);
         let ranked = self.ranked();
         let (best, log) = ranked.first().filter(|_| !is_waiting)?;
-        (self.image.is_active(*best) && self.has_committed(log) && self.covers_synced(*best))
-            .then_some(*best)
+        let is_complete = self.has_committed(log)
+            && self.covers_synced(*best)
+            && !self.replaces_later_epoch(*best);
+        (self.image.is_active(*best) && is_complete).then_some(*best)
+    }
+
+    /// Whether `leader` would replace records of a later epoch that may be committed. Its own
+    /// records there may be uncommitted ones from a snapshot.
+    fn replaces_later_epoch(&self, leader: BrokerId) -> bool {
+        self.readable_log(leader).is_some_and(|leaders| {
+            self.readable().any(|(id, log)| {
+                last_epoch(leaders) < last_epoch(log)
+                    && contradicts(log, leaders)
+                    && self.has_committed(log)
+                    && !self.is_overruled(id)
+            })
+        })
     }
 
     /// Whether `leader` has all records of a replica that has lost none.
@@ -159,11 +180,13 @@ impl<'a> LogComparison<'a> {
         (log_end < committed_end).then_some(committed_end)
     }
 
-    /// The logs of the synced replicas that had all committed records.
+    /// The logs of the synced replicas that had all committed records, and that no report
+    /// contradicts.
     fn synced(&self) -> impl Iterator<Item = &'a LogSummary> {
         let logs = self.readable();
         let logs = logs.filter(|(id, _)| self.is_synced(*id) && self.was_complete(*id));
-        logs.map(|(_, log)| log)
+        let logs = logs.map(|(_, log)| log);
+        logs.filter(|log| self.has_committed(log))
     }
 
     fn is_synced(&self, id: BrokerId) -> bool {

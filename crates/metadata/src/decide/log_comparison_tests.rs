@@ -86,6 +86,21 @@ fn a_higher_epoch_of_an_outdated_replica_does_not_replace_committed_records() {
 }
 
 #[test]
+fn a_later_epoch_gives_way_without_the_third_replica_only_to_a_high_watermark() {
+    for (high_watermark, leader) in [(10, None), (11, Some(1))] {
+        let mut cluster = Cluster::new(3, &[&[1, 2, 3]]);
+        cluster.fence(2);
+        cluster.fence_all(&[1, 3]);
+        reboot(&mut cluster, 2, log(&[(0, 0), (1, 10)], 11, 10));
+        cluster.restart(1);
+        cluster.unfence(1);
+        cluster.report_synced_log(0, 1, log(&[(0, 0)], 11, high_watermark), true);
+        assert_eq!(cluster.state(0).0, leader);
+        assert!(leader.is_some() || obstacle(&cluster) == waits_for(&[3]));
+    }
+}
+
+#[test]
 fn a_snapshot_with_an_uncommitted_higher_epoch_loses_against_the_other_replicas() {
     let mut cluster = all_down();
     reboot(&mut cluster, 1, log(&[(0, 0)], 8, 7));

@@ -220,6 +220,23 @@ mod tests {
     }
 
     #[test]
+    fn a_synced_replica_that_lacks_committed_records_proves_nothing() {
+        for (last_end, losses) in [(120, 0), (50, 1)] {
+            let mut cluster = Cluster::new(3, &[&[1, 2, 3]]);
+            cluster.fence(1);
+            cluster.fence_all(&[2, 3]);
+            for (broker, end) in [(1, 100), (2, 50), (3, last_end)] {
+                assert_eq!(cluster.partition(0).leader, None, "before broker {broker}");
+                cluster.restart_without_page_cache(broker);
+                cluster.unfence(broker);
+                cluster.report_synced_log(0, broker, log(&[(0, 0)], end, end), true);
+            }
+            assert!(cluster.partition(0).leader.is_some());
+            assert_eq!(cluster.partition(0).losses.len(), losses);
+        }
+    }
+
+    #[test]
     fn a_new_disk_or_folder_confirms_no_synced_replica() {
         for is_new_folder in [false, true] {
             let mut cluster = Cluster::new(3, &[&[1, 2, 3]]);

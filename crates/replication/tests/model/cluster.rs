@@ -7,7 +7,7 @@ use odradek_metadata::decide::leaderless::asks_for_log;
 use odradek_protocol::{
     BrokerId, ErrorCode, LeaderEpoch,
     messages::{
-        alter_partition::{BrokerState, PartitionRequest},
+        alter_partition::{BrokerState, PartitionRequest, RECOVERED, SYNCED},
         fetch::PartitionData,
     },
 };
@@ -112,11 +112,16 @@ pub(crate) struct Cluster {
     /// The records that were acknowledged with `acks=all`, or that a consumer could read.
     pub(crate) committed: BTreeSet<(i64, Record)>,
     produced: usize,
+    /// Whether each append is synced. The high watermark is not.
+    is_synced: bool,
 }
 
 impl Cluster {
-    pub(crate) fn new(controller: &Controller) -> Self {
-        let mut cluster = Self::default();
+    pub(crate) fn new(controller: &Controller, is_synced: bool) -> Self {
+        let mut cluster = Self {
+            is_synced,
+            ..Self::default()
+        };
         cluster.publish(controller);
         cluster
     }
@@ -202,7 +207,8 @@ impl Cluster {
                 let broker = &mut self.brokers[at];
                 match volume {
                     Volume::Intact => {}
-                    Volume::WithoutPageCache | Volume::Restored => {
+                    Volume::WithoutPageCache if self.is_synced => {}
+                    Volume::WithoutPageCache | Volume::Restored | Volume::Remounted => {
                         broker.log = broker.flushed.clone();
                     }
                     Volume::Empty => *broker = Broker::default(),
@@ -275,6 +281,9 @@ impl Cluster {
             let log = &mut broker.log;
             let open = || ReplicaState::new(id(at), assignment, log, broker.checkpoint, *NOW);
             let replica = broker.replica.get_or_insert_with(open);
+            if self.is_synced {
+                replica.found_synced();
+            }
             replica.assign(assignment, log, *NOW);
             if let Some(epoch) = replica.epoch_to_begin(log) {
                 log.begun = Some(epoch);
@@ -505,9 +514,11 @@ impl Broker {
         let image = &metadata.image;
         let partition = &metadata.partition;
         if replica.disputes().is_some() || asks_for_log(partition, id(at)) {
+            let is_synced = replica.is_synced();
             return Some(PartitionRequest {
                 leader_epoch: partition.leader_epoch.0,
                 log: replica.log_summary(partition.leader_epoch, &self.log)?,
+                leader_recovery_state: if is_synced { SYNCED } else { RECOVERED },
                 ..PartitionRequest::default()
             });
         }

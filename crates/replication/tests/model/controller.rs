@@ -1,4 +1,4 @@
-//! The real decisions of the controller, for one partition on brokers 0 to 2. Broker 3 is spare.
+//! The real decisions of the controller, for one partition on the first brokers. Broker 3 is spare.
 //!
 //! Many states share one metadata image. So each image gets a number, and each decision is made
 //! only once.
@@ -38,10 +38,12 @@ pub(crate) const fn id(broker: usize) -> BrokerId {
 pub(crate) enum Volume {
     /// Only the process had ended.
     Intact,
-    /// The machine has rebooted, and has only the records of the last flush.
+    /// The machine has rebooted. Without synced appends, it has only the records of the last flush.
     WithoutPageCache,
-    /// The same records, from a snapshot. The broker cannot notice that.
+    /// The records of the last flush, from a snapshot. It looks like [`Self::Intact`].
     Restored,
+    /// The same snapshot on a new mount. It looks like [`Self::WithoutPageCache`].
+    Remounted,
     /// A new disk.
     Empty,
 }
@@ -72,7 +74,7 @@ pub(crate) struct Controller {
 }
 
 impl Controller {
-    pub(crate) fn new(min_insync_replicas: usize) -> Self {
+    pub(crate) fn new(replicas: i32, min_insync_replicas: usize) -> Self {
         let rules = ElectionRules {
             min_insync_replicas: MinInSync::Set(min_insync_replicas),
             allow_unclean: false,
@@ -83,7 +85,7 @@ impl Controller {
             decide(&mut image, &Request::Unfence(broker), rules);
         }
         let topic_id = PARTITION.0;
-        let replicas = vec![0, 1, 2];
+        let replicas = Vec::from_iter(0..replicas);
         let topic = TopicRecord {
             name: "t".to_owned(),
             topic_id,

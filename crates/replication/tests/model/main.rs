@@ -39,6 +39,30 @@ const FLUSH: [Event; 3] = [Flush(0), Flush(1), Flush(2)];
 /// Broker 0 is the last to stop, and the first to return.
 const RESTORE: [Event; 3] = [Crash(1), Crash(0), Start(0, Volume::Restored)];
 
+/// The snapshot of broker 0 has an uncommitted record. All replicas commit another in its place.
+const SNAPSHOT_IN_FAILOVER: [Event; 12] = [
+    Produce(0, RequiredAcks::All),
+    Flush(0),
+    Isolate(0),
+    Event::Reconnect(0),
+    Produce(1, RequiredAcks::All),
+    Fetch(2),
+    Fetch(2),
+    Fetch(0),
+    Fetch(0),
+    Fetch(0),
+    Event::Propose(1),
+    Event::Report(1),
+];
+
+/// Brokers 0 and 1 stop in either order, and broker 0 returns with either kind of snapshot.
+fn restores() -> impl Iterator<Item = [Event; 3]> {
+    let both = |volume| [[0, 1], [1, 0]].map(|[a, b]| [Crash(a), Crash(b), Start(0, volume)]);
+    [Volume::Restored, Volume::Remounted]
+        .into_iter()
+        .flat_map(both)
+}
+
 fn anywhere(times: u8, event: impl Fn(usize) -> Event) -> (Vec<Event>, u8) {
     ((0..BROKERS).map(event).collect(), times)
 }
@@ -49,6 +73,12 @@ fn produces(times: u8) -> (Vec<Event>, u8) {
 
 fn starts(times: u8, volume: Volume) -> (Vec<Event>, u8) {
     anywhere(times, |at| Start(at, volume))
+}
+
+/// One of the brokers that are not restored has rebooted.
+fn reboot() -> (Vec<Event>, u8) {
+    let starts = [1, 2].map(|at| Start(at, Volume::WithoutPageCache));
+    (starts.to_vec(), 1)
 }
 
 /// The spare broker replaces the leader, a follower, or both followers.
@@ -65,13 +95,26 @@ fn moves() -> (Vec<Event>, u8) {
 
 fn after(beginning: &[&[Event]], budgets: &[(Vec<Event>, u8)]) -> Scenario {
     Scenario {
+        replicas: 3,
         min_in_sync: 2,
+        is_synced: false,
         beginning: beginning.concat(),
         budgets: budgets.to_vec(),
     }
 }
 
 impl Scenario {
+    const fn synced(mut self) -> Self {
+        self.is_synced = true;
+        self
+    }
+
+    /// With the default `min.insync.replicas`.
+    const fn on_two_replicas(mut self) -> Self {
+        (self.replicas, self.min_in_sync) = (2, 1);
+        self
+    }
+
     #[track_caller]
     #[expect(
         clippy::print_stdout,
@@ -171,6 +214,43 @@ fn one_restored_volume_loses_nothing_that_both_other_replicas_have() {
 }
 
 #[test]
+fn a_snapshot_that_lacks_records_of_an_outdated_replica_waits_for_the_third() {
+    for restore in restores() {
+        let history: [&[Event]; 6] = [
+            &COMMIT,
+            &[Flush(0)],
+            &COMMIT,
+            &[Flush(2)],
+            &COMMIT_ON_TWO,
+            &restore,
+        ];
+        after(&history, &[reboot(), produces(1)]).synced().is_safe();
+    }
+}
+
+#[test]
+fn uncommitted_records_of_a_snapshot_replace_none_of_a_later_epoch() {
+    for restore in restores() {
+        let history: [&[Event]; 3] = [&SNAPSHOT_IN_FAILOVER, &[Crash(2)], &restore];
+        after(&history, &[reboot(), produces(1)]).synced().is_safe();
+    }
+}
+
+#[test]
+fn a_remounted_snapshot_waits_for_the_other_of_two_replicas() {
+    let commit = [Produce(0, RequiredAcks::All), Fetch(1), Fetch(1)];
+    let outage = [Crash(1), Crash(0)];
+    let restore = (vec![Start(0, Volume::Remounted)], 1);
+    after(
+        &[&commit, &[Flush(0)], &commit, &outage],
+        &[restore, reboot(), produces(1)],
+    )
+    .synced()
+    .on_two_replicas()
+    .is_safe();
+}
+
+#[test]
 fn a_reassignment_after_a_restored_leader_loses_nothing() {
     after(
         &[&COMMIT, &FLUSH, &COMMIT, &[Crash(2)], &RESTORE],
@@ -251,6 +331,26 @@ mod admitted {
         scenario.can_end(Violation::Replaced);
         // A person must choose between the two logs.
         scenario.can_end(Violation::Stuck);
+    }
+
+    #[test]
+    fn uncommitted_records_of_a_snapshot_can_win_against_the_only_other_replica() {
+        let failover = [
+            Produce(0, RequiredAcks::All),
+            Flush(0),
+            Isolate(0),
+            Event::Reconnect(0),
+            Fetch(0),
+            Fetch(0),
+            Event::Propose(1),
+            Event::Report(1),
+        ];
+        let commit = [Produce(1, RequiredAcks::All), Fetch(0), Fetch(0)];
+        let restore = [Crash(1), Crash(0), Start(0, Volume::Remounted)];
+        after(&[&failover, &commit, &restore], &[])
+            .synced()
+            .on_two_replicas()
+            .can_end(Violation::Lost);
     }
 
     #[test]

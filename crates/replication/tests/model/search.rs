@@ -18,7 +18,10 @@ const EVENTS_MAX: usize = 120;
 
 /// A part of all possible runs. Fetches, reports and the return of brokers are always possible.
 pub(crate) struct Scenario {
+    pub(crate) replicas: i32,
     pub(crate) min_in_sync: usize,
+    /// `false` stands for write caching.
+    pub(crate) is_synced: bool,
     /// These events happen first, in this order.
     pub(crate) beginning: Vec<Event>,
     /// Groups of other events, and how often one of each group may happen.
@@ -45,15 +48,13 @@ impl Scenario {
         &self,
         counts: impl Fn(Violation) -> bool,
     ) -> Result<usize, (Violation, Vec<Event>)> {
-        let controller = &mut Controller::new(self.min_in_sync);
-        let first = self
-            .beginning
-            .iter()
-            .fold(Cluster::new(controller), |cluster, event| {
-                cluster
-                    .after(*event, controller)
-                    .unwrap_or_else(|| panic!("{event:?} is impossible"))
-            });
+        let controller = &mut Controller::new(self.replicas, self.min_in_sync);
+        let new = Cluster::new(controller, self.is_synced);
+        let first = self.beginning.iter().fold(new, |cluster, event| {
+            cluster
+                .after(*event, controller)
+                .unwrap_or_else(|| panic!("{event:?} is impossible"))
+        });
         let events = self.events();
         let left: Vec<_> = self.budgets.iter().map(|it| it.1).collect();
         let mut seen = HashSet::new();
