@@ -92,7 +92,8 @@ impl Clock {
             patience_ms: patience_ms.clamp(PATIENCE_MIN_MS, PATIENCE_MAX_MS),
         };
         let began = Instant::now();
-        Self::of(Source::System { began }, system_ms(), rules)
+        let uptime_ms = rustix::system::sysinfo().uptime * 1000;
+        Self::of(Source::System { began }, system_ms(), rules, uptime_ms)
     }
 
     /// A clock that shows `now_ms` plus `offset_ms` now, and follows tokio's clock. Store another
@@ -107,17 +108,22 @@ impl Clock {
             patience_ms: PATIENCE_MIN_MS,
         };
         let began = tokio::time::Instant::now();
-        Self::of(Source::Simulated { began, offset_ms }, now_ms, rules)
+        Self::of(
+            Source::Simulated { began, offset_ms },
+            now_ms,
+            rules,
+            rules.patience_ms,
+        )
     }
 
-    fn of(source: Source, began_ms: i64, rules: Rules) -> Self {
+    fn of(source: Source, began_ms: i64, rules: Rules, uptime_ms: i64) -> Self {
         let now = source.read(began_ms);
         Self::Checked(Arc::new(Checked {
             source,
             began_ms,
             tolerance_ms: rules.tolerance_ms,
             trusted_offset_ms: AtomicI64::new(now.offset_ms()),
-            trust: Mutex::new((Trust::new(rules, now), None)),
+            trust: Mutex::new((Trust::new(rules, now, uptime_ms), None)),
         }))
     }
 
@@ -231,8 +237,8 @@ impl Checked {
         };
         self.trusted_offset_ms.store(offset_ms, Ordering::Relaxed);
         match verdict.doubt {
-            // Every broker of a cluster begins in this state.
-            Some(Doubt::Unconfirmed) => {}
+            // A healthy broker begins in these states.
+            Some(Doubt::Booted | Doubt::Unconfirmed) => {}
             Some(doubt) => {
                 let before = logged.replace(doubt);
                 if before.is_none_or(|it| mem::discriminant(&it) != mem::discriminant(&doubt)) {

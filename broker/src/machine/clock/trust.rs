@@ -6,8 +6,10 @@
 //!
 //! - A change of the own offset is a jump. It is accepted at once if the majority of the brokers
 //!   has the new time already, and otherwise when it has lasted for the patience.
-//! - The clock is trusted if it has no open jump, and agrees with the majority of the registered
-//!   brokers. When the patience is over, brokers that have never reported a time do not count.
+//! - A machine may boot with a wrong clock, so NTP gets the patience to correct that too.
+//! - After that, the clock is trusted if it has no open jump, and agrees with the majority of the
+//!   registered brokers. When the patience is over, brokers that have never reported a time do not
+//!   count.
 //!
 //! Pure: time is an argument.
 
@@ -39,6 +41,8 @@ pub(super) struct Rules {
 /// Why the wall clock is not trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Doubt {
+    /// The machine has just booted.
+    Booted,
     /// Too few brokers have reported their time yet.
     Unconfirmed,
     /// The clock has jumped; forward if `by_ms` is positive.
@@ -50,6 +54,7 @@ pub(crate) enum Doubt {
 impl fmt::Display for Doubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (what, by_ms, [ahead, behind]) = match *self {
+            Self::Booted => return f.write_str("the machine has just booted"),
             Self::Unconfirmed => return f.write_str("too few brokers have reported their time"),
             Self::Jumped { by_ms } => ("has jumped", by_ms, ["forward", "back"]),
             Self::Disagrees { by_ms } => (
@@ -78,6 +83,8 @@ pub(super) struct ClockAssessment {
 #[derive(Debug)]
 pub(super) struct Trust {
     rules: Rules,
+    /// The monotonic time of the machine's boot.
+    booted_ms: i64,
     /// The monotonic time of the start.
     began_ms: i64,
     /// The accepted offset of the wall clock.
@@ -90,9 +97,10 @@ pub(super) struct Trust {
 
 impl Trust {
     /// The state of a broker that knows no other broker.
-    pub(super) fn new(rules: Rules, now: Reading) -> Self {
+    pub(super) fn new(rules: Rules, now: Reading, uptime_ms: i64) -> Self {
         Self {
             rules,
+            booted_ms: now.monotonic_ms - uptime_ms,
             began_ms: now.monotonic_ms,
             steady_ms: now.offset_ms(),
             jump: None,
@@ -159,7 +167,9 @@ impl Trust {
         }
         let witnesses = self.witnesses(offset_ms);
         if is_majority(witnesses, self.others.len()) {
-            return None;
+            // Machines of one host boot with the same clock, so their agreement proves nothing.
+            let is_early = now.monotonic_ms - self.booted_ms < self.rules.patience_ms;
+            return is_early.then_some(Doubt::Booted);
         }
         if is_majority(witnesses, self.reported().count()) {
             let is_early = now.monotonic_ms - self.began_ms < self.rules.patience_ms;

@@ -14,6 +14,10 @@ impl Broker {
     /// Starts with a clock that is wrong by `error_ms`. `others` has the errors of the other
     /// brokers; `None` for a broker that reports no time.
     fn start(error_ms: i64, others: &[Option<i64>]) -> Self {
+        Self::start_after(WEEK_MS, error_ms, others)
+    }
+
+    fn start_after(uptime_ms: i64, error_ms: i64, others: &[Option<i64>]) -> Self {
         let rules = Rules {
             tolerance_ms: 60_000,
             patience_ms: PATIENCE_MS,
@@ -23,7 +27,7 @@ impl Broker {
             wall_ms: monotonic_ms + error_ms,
             monotonic_ms,
         };
-        let trust = Trust::new(rules, now);
+        let trust = Trust::new(rules, now, uptime_ms);
         let mut broker = Self { trust, now };
         broker.hear(others);
         broker
@@ -61,6 +65,18 @@ const BEHIND: Option<Doubt> = Some(Doubt::Disagrees { by_ms: -WEEK_MS });
 fn healthy_clocks_are_trusted_from_the_start() {
     for others in [&[][..], &[Some(900)], &[Some(-900), None]] {
         assert_eq!(Broker::start(0, others).wait(0), None);
+    }
+}
+
+#[test]
+fn a_clock_that_is_corrected_soon_after_the_boot_is_never_trusted_while_it_is_wrong() {
+    for others in [&[][..], &[Some(WEEK_MS); 2]] {
+        let mut broker = Broker::start_after(1000, WEEK_MS, others);
+        assert_eq!(broker.wait(0), Some(Doubt::Booted));
+        assert_eq!(broker.wait(PATIENCE_MS - 1001), Some(Doubt::Booted));
+        assert!(broker.jump(-WEEK_MS).is_some());
+        broker.hear(&vec![Some(0); others.len()]);
+        assert_eq!(broker.wait(PATIENCE_MS), None);
     }
 }
 

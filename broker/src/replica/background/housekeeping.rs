@@ -19,8 +19,8 @@ use crate::{
     replica::{partition::Partition, replicas::Replicas},
 };
 
-/// The first check comes at most this long after the start. A machine may boot with a wrong clock,
-/// and NTP gets as long to correct that as to correct a jump.
+/// The first check comes at most this long after the start. The clock may have jumped before the
+/// start, and NTP gets as long to correct that as to correct a later jump.
 const FIRST_CHECK_AFTER_MAX: Duration = Duration::from_mins(5);
 
 /// Checks retention and removes files until `shutdown`.
