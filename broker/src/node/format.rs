@@ -16,7 +16,10 @@ use odradek_storage::{
     uuid_text,
 };
 
-use super::new_cluster;
+use super::{
+    new_cluster,
+    unmounted::{self, Unmounted},
+};
 use crate::{
     machine::Machine,
     metadata::{
@@ -205,6 +208,9 @@ pub enum FormatError {
          already exists"
     )]
     NobodyBegins,
+    /// The records would go to the disk under the mount point.
+    #[error("{0}: {remedy}", remedy = unmounted::REMEDY)]
+    Unmounted(Unmounted),
     /// The folder cannot be created or used.
     #[error(transparent)]
     Directory(#[from] LogDirError),
@@ -221,6 +227,10 @@ pub enum FormatError {
 
 /// Formats the log directory that `config` names. Returns a message for the user.
 pub fn format(config: &Config, options: FormatOptions) -> Result<String, FormatError> {
+    let folder = &config.storage.directory;
+    if !log_dir::is_formatted(&RealDisk, folder) {
+        unmounted::check(folder).map_err(FormatError::Unmounted)?;
+    }
     let cluster_id = options.cluster_id.clone();
     let done = format_on(&Machine::real(), config, options)?;
     new_cluster::note_formatting(config, &cluster_id);

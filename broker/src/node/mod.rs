@@ -9,7 +9,7 @@
 //! so that the next start has nothing to recover.
 //!
 //! [`format`](mod@format) prepares the log directory; [`start_error`] says why a start failed.
-//! [`new_cluster`] decides whether an empty folder may become a cluster.
+//! [`new_cluster`] decides whether an empty folder may become a cluster, with `unmounted`.
 //! [`recover_quorum`] makes a stopped controller the only voter.
 //! [`quorum`] has the steps for the controller role. A controller-only node opens no logs.
 //! [`services`] builds the parts that handle requests.
@@ -20,6 +20,7 @@ mod quorum;
 pub mod recover_quorum;
 mod services;
 pub mod start_error;
+mod unmounted;
 
 use std::{sync::Arc, time::Duration};
 

@@ -2,8 +2,8 @@
 //!
 //! **Invariant:** an empty disk is no evidence of a new cluster. A cluster begins only if nothing
 //! that could know of an earlier one objects. The voters of a larger quorum ask each other. A
-//! single broker has nobody to ask, so formatting leaves a note *beside* its log directory, which
-//! is still there when the volume is not:
+//! single broker has nobody to ask, so it looks for an [`unmounted`] volume. Formatting also leaves
+//! a note *beside* its log directory, which is still there when the volume is not:
 //!
 //! ```text
 //! <parent of log.dirs>/.<name of log.dirs>.formatted
@@ -21,12 +21,21 @@ use odradek_config::{Config, problem::Problem, quorum::QuorumRole};
 use odradek_disk::write_file_atomically;
 use odradek_storage::{disk::RealDisk, log_dir};
 
+use super::unmounted;
+
 /// Fails if a start would create a cluster while the real one may be elsewhere. Changes no file.
 pub fn check(config: &Config) -> Result<(), Problem> {
     let folder = &config.storage.directory;
+    if log_dir::is_formatted(&RealDisk, folder) {
+        return Ok(());
+    }
+    if let Err(error) = unmounted::check(folder) {
+        let what = error.to_string();
+        return Err(config.settings.problem("log.dirs", what, unmounted::REMEDY));
+    }
     // A restore is a person's word that the old cluster is gone.
     let is_told = config.admin_bootstrap || config.tier.restore.is_some();
-    if !is_single_broker(config) || is_told || log_dir::is_formatted(&RealDisk, folder) {
+    if !is_single_broker(config) || is_told {
         return Ok(());
     }
     if let Some(problem) = config.zookeeper_siblings() {

@@ -43,6 +43,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("broker/src/node/format.rs", "the start"),
     ("broker/src/node/new_cluster.rs", "the start"),
     ("broker/src/node/recover_quorum/", "the start"),
+    ("broker/src/node/unmounted.rs", "the start"),
     ("broker/src/peer/resolver.rs", "its own"),
     ("broker/src/process/bootstrap.rs", "the start"),
     ("broker/src/process/preflight.rs", "the start, and disk"),
