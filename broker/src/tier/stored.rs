@@ -38,6 +38,8 @@ pub(super) struct Blocks<'a> {
     listed: VecDeque<(String, i64, Block)>,
     /// The aborted transactions of the segment objects so far.
     pub(super) aborted: Vec<Aborted>,
+    /// The arrivals of the newest chunk that has any, once the chunks are listed.
+    pub(super) arrivals: Bytes,
 }
 
 /// The batches of one block, whose checksum was verified.
@@ -63,6 +65,7 @@ impl<'a> Blocks<'a> {
             listed_to: offset,
             listed: VecDeque::new(),
             aborted: Vec::new(),
+            arrivals: Bytes::new(),
         }
     }
 
@@ -100,9 +103,12 @@ impl<'a> Blocks<'a> {
         let pointer = self.pointer;
         let from = self.listed_to;
         if pointer.end <= from {
-            let chunks = chunks(tier, self.image, pointer).await?.into_iter();
-            self.listed
-                .extend(chunks.map(|(key, it)| (key, it.start, it.block)));
+            for (key, chunk) in chunks(tier, self.image, pointer).await? {
+                self.listed.push_back((key, chunk.start, chunk.block));
+                if !chunk.arrivals.is_empty() {
+                    self.arrivals = chunk.arrivals;
+                }
+            }
             self.listed_to = pointer.backup_end();
             return Ok(());
         }

@@ -124,7 +124,12 @@ impl Arrivals {
         Self { notes }
     }
 
-    /// The notes for a message or an object, followed by `rest`. Without notes, only `rest`.
+    /// The notes for an object. Empty if there are none.
+    pub fn encode(&self) -> Bytes {
+        self.encode_before(Bytes::new())
+    }
+
+    /// The notes for a message, followed by `rest`. Without notes, only `rest`.
     pub fn encode_before(&self, rest: Bytes) -> Bytes {
         if self.is_empty() {
             return rest;

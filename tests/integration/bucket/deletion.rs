@@ -153,3 +153,27 @@ async fn replayed_records_keep_their_age_in_the_bucket_and_after_a_restore() {
     configure(&restored, "t", "retention.timestamps.only=true");
     wait_for_start(&restored, 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replayed_records_that_are_only_in_a_tail_keep_their_age_in_both_kinds_of_restore() {
+    let bucket = Bucket::new();
+    let broker = bucket.setup().start();
+    create_topic(&broker, "t", 1, &[]).await;
+    replay(&broker, "t");
+    let produced = arrivals(&broker, "t");
+    wait_for_backup(&broker);
+    assert!(bucket.objects(".manifest").is_empty());
+    let id = cluster_id(&broker);
+    drop(broker);
+
+    let setup = bucket.restoring(&id).set("tier.restore.hold.ms", "0");
+    let restored = setup.start();
+    assert_eq!(arrivals(&restored, "t"), produced);
+    wait_for_checks(&restored, "new").await;
+    assert_eq!(offset_of(&restored, "t", EARLIEST_TIMESTAMP).offset, 0);
+
+    wait_for_backup(&restored);
+    delete_topic(&restored, "t").await;
+    tool(&restored, super::topic_restore::RESTORE);
+    assert_eq!(arrivals(&restored, "t"), produced);
+}

@@ -23,8 +23,7 @@ use odradek_storage::{
     arrivals::Arrivals, history::HistoryState, producer_state::ProducerSummary,
     purge_point::PurgePoint,
 };
-use odradek_tier::cut::apply;
-use odradek_tier::plan::Uploads;
+use odradek_tier::{cut::apply, formats::tail::Chunk, plan::Uploads};
 
 use crate::{
     replica::{
@@ -68,9 +67,7 @@ impl Refill {
             tier.unless_lost(|| bucket.manifest(&pointer)).await
         };
         if let Some(manifest) = refill.ignore_outage_if_disabled(read.await)? {
-            refill
-                .adopt(tier, Arrivals::split_from(&manifest.arrivals).0)
-                .await?;
+            refill.adopt(tier, &manifest.arrivals).await?;
             refill.purge_point = PurgePoint {
                 offset: manifest.purge_offset,
                 id: manifest.purge_id,
@@ -90,7 +87,8 @@ impl Refill {
     }
 
     /// Takes over when the bucket's records were produced, also for those that stay remote.
-    async fn adopt(&self, tier: &Tier, arrivals: Arrivals) -> Result<(), TierError> {
+    async fn adopt(&self, tier: &Tier, arrivals: &[u8]) -> Result<(), TierError> {
+        let arrivals = Arrivals::split_from(arrivals).0;
         if arrivals.is_empty() {
             return Ok(());
         }
@@ -226,6 +224,17 @@ impl Refill {
             .await;
         changed.map_err(|_| TierError::Outdated)??;
         Ok(())
+    }
+
+    /// Appends the batches of a tail's chunk.
+    pub(super) async fn append_chunk(
+        &mut self,
+        tier: &Tier,
+        chunk: &Chunk,
+        block: Bytes,
+    ) -> Result<(), TierError> {
+        self.adopt(tier, &chunk.arrivals).await?;
+        self.append_block(tier, chunk.start, block).await
     }
 
     /// Appends the batches of a block that covers the offsets from `start` on.

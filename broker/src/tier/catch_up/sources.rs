@@ -161,7 +161,7 @@ impl TailPass {
             let folder = chunk.folder();
             let part = stored::block_in_span(tier, &key, start, &bytes, &chunk.block).await?;
             if let Some((refill, part)) = self.refills.get_mut(&folder).zip(part)
-                && let Err(error) = refill.append_block(tier, chunk.start, part).await
+                && let Err(error) = refill.append_chunk(tier, chunk, part).await
             {
                 self.refills.remove(&folder);
                 self.failed.push((folder, error));

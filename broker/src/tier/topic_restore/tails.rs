@@ -5,6 +5,7 @@
 //! These records may belong to open transactions, and a segment object must end at or below the
 //! last stable offset.
 
+use bytes::Bytes;
 use odradek_metadata::{MetadataImage, tier_records::Pointer};
 use odradek_protocol::records::{Batches, RecordBatch};
 use odradek_tier::formats::{
@@ -30,7 +31,14 @@ pub(super) async fn copy(
     let mut bytes = 0;
     while let Some(block) = blocks.next().await? {
         if end < block.offsets.start || BLOCK_BYTES <= bytes {
-            write(tier, led, start, &std::mem::take(&mut batches)).await?;
+            write(
+                tier,
+                led,
+                start,
+                &std::mem::take(&mut batches),
+                &blocks.arrivals,
+            )
+            .await?;
             report_loss(tier, led, end..block.offsets.start).await?;
             start = end.max(block.offsets.start);
             bytes = 0;
@@ -40,7 +48,7 @@ pub(super) async fn copy(
         batches.extend(read.filter(|it| end < it.header().next_offset()));
         end = block.offsets.end;
     }
-    write(tier, led, start, &batches).await?;
+    write(tier, led, start, &batches, &blocks.arrivals).await?;
     report_loss(tier, led, end..source.backup_end()).await
 }
 
@@ -50,12 +58,14 @@ async fn write(
     led: &Led,
     start: i64,
     batches: &[RecordBatch],
+    arrivals: &Bytes,
 ) -> Result<(), TierError> {
     let chunk = Chunk {
         topic_id: led.pointer.topic_id,
         partition: led.pointer.partition,
         leader_epoch: led.epoch.0,
         start,
+        arrivals: arrivals.clone(),
         ..Chunk::default()
     };
     let mut tail = TailBuilder::default();

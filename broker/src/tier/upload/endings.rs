@@ -89,7 +89,7 @@ async fn finish(tier: &Tier, topic: &DeletedTopic) -> Result<(), TierError> {
         let evicted = Box::pin(copy_evicted(
             tier,
             topic,
-            index,
+            &partition,
             epoch,
             start..offsets.start,
         ));
@@ -148,11 +148,11 @@ fn describe(topic: &DeletedTopic, newest: CheckpointName) -> LastTopic {
 async fn copy_evicted(
     tier: &Tier,
     topic: &DeletedTopic,
-    partition: i32,
+    partition: &Partition,
     epoch: LeaderEpoch,
     mut offsets: Range<i64>,
 ) -> Result<Vec<LastTail>, TierError> {
-    let pointer = topic.image.tier.pointer_or_new(topic.id, partition);
+    let pointer = topic.image.tier.pointer_or_new(topic.id, partition.index());
     let mut copies = Vec::new();
     offsets.start = offsets.start.max(pointer.start);
     let mut blocks = Blocks::new(tier, &topic.image, &pointer, offsets.start);
@@ -161,9 +161,10 @@ async fn copy_evicted(
     {
         let chunk = Chunk {
             topic_id: topic.id,
-            partition,
+            partition: partition.index(),
             leader_epoch: epoch.0,
             start: offsets.start.max(block.offsets.start),
+            arrivals: partition.view().arrivals().encode(),
             ..Chunk::default()
         };
         let batches = Batches::new(apply::batches(&pointer, block.bytes)).map_while(Result::ok);
@@ -191,6 +192,7 @@ fn collect(mut waiting: VecDeque<Remaining>) -> (TailBuilder, VecDeque<Remaining
             partition: rest.partition.index(),
             leader_epoch: rest.epoch.0,
             start: rest.offsets.start,
+            arrivals: rest.partition.view().arrivals().encode(),
             ..Chunk::default()
         };
         // The log is closed, so its purge point is still the one that chose the offsets.

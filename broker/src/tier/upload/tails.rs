@@ -177,6 +177,7 @@ fn collect(
             partition: led.pointer.partition,
             leader_epoch: led.epoch.0,
             start: led.pointer.backup_end(),
+            arrivals: led.partition.view().arrivals().encode(),
             ..Chunk::default()
         };
         match batches::read(&led.partition, chunk.start..target.end, BLOCK_BYTES, None) {

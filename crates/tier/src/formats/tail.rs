@@ -32,6 +32,8 @@ message! {
         pub start: i64;
         /// The batches.
         pub block: Block;
+        /// The [arrivals](odradek_storage::arrivals) of the log, if it has any.
+        pub arrivals: Bytes, tag 0 in 0..;
     }
 }
 

@@ -79,6 +79,7 @@ fn a_tail_keeps_its_bytes() {
         leader_epoch: 8,
         start: 9,
         block: block(),
+        ..Chunk::default()
     };
     check(
         &TailIndex {

@@ -74,7 +74,7 @@ impl Draft {
     /// that leaves the stored times alone.
     pub fn set_arrivals(&mut self, arrivals: &Arrivals) {
         if !arrivals.is_empty() {
-            self.manifest.arrivals = arrivals.encode_before(bytes::Bytes::new());
+            self.manifest.arrivals = arrivals.encode();
         }
     }
 
