@@ -1,7 +1,10 @@
 //! A target is never laxer than its source in silence, and no command calls a stale copy a success.
 
 use odradek_client::TopicPartition;
-use odradek_harness::{broker::Broker, port, wait};
+use odradek_harness::{
+    broker::{Broker, Setup},
+    port, wait,
+};
 use odradek_protocol::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResponse,
 };
@@ -29,10 +32,13 @@ fn owner_of_letters(broker: &Broker) -> Option<String> {
     response.results.pop()?.configs.pop()?.value
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn dead_letters_keep_their_owner() {
-    let small = || with_acls().set("share.coordinator.state.topic.num.partitions", "1");
-    let pair = Pair::start_with(small(), small());
+const SET_DLQ: &str =
+    "configs --alter --group payers --add-config errors.deadletterqueue.topic.name=dlq.shop";
+
+/// The target has an authorizer, and the source a share group with a DLQ.
+async fn pair_with_a_dlq(source: Setup) -> Pair {
+    let small = |it: Setup| it.set("share.coordinator.state.topic.num.partitions", "1");
+    let pair = Pair::start_with(small(source), small(with_acls()));
     let enabled = [("errors.deadletterqueue.group.enable", "true")];
     create_topic(&pair.source, "dlq.shop", 1, &enabled).await;
     create_topic(&pair.source, "t", 1, &[]).await;
@@ -40,11 +46,33 @@ async fn dead_letters_keep_their_owner() {
     let admin = admin(&pair.source);
     let altered = Box::pin(admin.alter_share_group_offsets("payers", &offsets));
     altered.await.unwrap();
-    let config = "errors.deadletterqueue.topic.name=dlq.shop";
+    tool(&pair.source, SET_DLQ);
+    pair
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dlq_without_an_owner_is_reported_and_keeps_the_one_that_it_gets_here() {
+    let pair = pair_with_a_dlq(setup()).await;
+    create(&pair.target, &pair.source, ".*");
+    let note = "names no owner of its DLQ";
+    pair.status_when(note, |it| it.notes.concat().contains(note))
+        .await;
+    tool(&pair.target, SET_DLQ);
+    let limit = "share.delivery.count.limit=3";
     tool(
         &pair.source,
-        &format!("configs --alter --group payers --add-config {config}"),
+        &format!("configs --alter --group payers --add-config {limit}"),
     );
+    wait::until("another round of the mirror", || {
+        let configs = tool(&pair.target, "configs --describe --group payers");
+        configs.contains(limit).then_some(())
+    });
+    assert!(owner_of_letters(&pair.target).is_some());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn dead_letters_keep_their_owner() {
+    let pair = pair_with_a_dlq(with_acls()).await;
     create(&pair.target, &pair.source, ".* --acls");
     let owner = wait::until("the owner", || owner_of_letters(&pair.target));
     assert_eq!(owner, "127.0.0.1 User:ANONYMOUS");

@@ -164,7 +164,7 @@ fn a_copy_and_its_redrive_need_the_permissions_of_the_user_who_asks_for_them() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn configs_without_an_owner_keep_working_under_an_authorizer() {
+async fn a_dlq_from_before_the_authorizer_gets_nothing_until_it_has_an_owner() {
     let mut jobs = Jobs::start_with(&[CREATES], &[], &[TOPIC, COPY]).await;
     jobs.fill(1);
     jobs.broker.set("authorizer.class.name", AUTHORIZER);
@@ -177,6 +177,13 @@ async fn configs_without_an_owner_keep_working_under_an_authorizer() {
     let mut ann = jobs.member("ann");
     ann.take();
     ann.tell(0..1, REJECT);
+    jobs.broker.wait_for_line("the DLQ has no owner");
+    assert_eq!(jobs.metric("dead_letters_total"), 0);
+    tool(
+        &jobs.broker,
+        "acls --add --allow-principal User:ANONYMOUS --operation All --topic dlq.jobs",
+    );
+    tool(&jobs.broker, &set("topic.name=dlq.jobs"));
     jobs.wait_for_metric("dead_letters_total", 1);
     assert_eq!(letters(&jobs)[0][1].len(), 100);
 }

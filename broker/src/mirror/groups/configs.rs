@@ -13,8 +13,7 @@ use odradek_metadata::{
 use odradek_protocol::{
     ErrorCode,
     messages::describe_configs::{
-        DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
-        DescribeConfigsResult,
+        DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult,
     },
 };
 
@@ -22,21 +21,9 @@ use super::{
     Groups, Mirror,
     read::{ReadError, SourceGroup},
 };
-use crate::mirror::source::mirrors_of;
 
 /// Kafka's `DYNAMIC_GROUP_CONFIG`.
 const SET_ON_GROUP: i8 = 8;
-
-/// The principal with whose permissions the source writes to a share group's dead-letter topic.
-#[derive(Debug)]
-enum SourceOwner {
-    /// Kafka checks nobody's permissions, and neither does a cluster without an authorizer.
-    Nobody,
-    /// The value of [`OWNER_KEY`].
-    Known(String),
-    /// The source is an Odradek that does not report the owner.
-    Hidden,
-}
 
 impl Groups {
     /// Returns a note for the status about each config that is not copied.
@@ -111,14 +98,14 @@ impl Groups {
             .results)
     }
 
-    /// `None` if the group has no dead-letter topic in the source.
+    /// The principal with whose permissions the source writes to the group's dead-letter topic, as
+    /// the value of [`OWNER_KEY`]. `None` without such a topic, or if the source names no owner.
     async fn owner_in_source(
         &self,
         mirror: &Mirror,
         group: &DescribeConfigsResult,
-    ) -> Result<Option<SourceOwner>, ReadError> {
-        let topic = group.configs.iter().find(|it| it.name == TOPIC_KEY);
-        if topic.is_none_or(|it| it.value.as_deref().unwrap_or_default().is_empty()) {
+    ) -> Result<Option<String>, ReadError> {
+        if !has_dead_letter_topic(group) {
             return Ok(None);
         }
         let resource = DescribeConfigsResource {
@@ -135,21 +122,18 @@ impl Groups {
         let found = results
             .flat_map(|it| it.configs)
             .find(|it| it.name == OWNER_KEY);
-        Ok(Some(match found {
-            Some(config) => config.value.map_or(SourceOwner::Nobody, SourceOwner::Known),
-            None if mirrors_of(&connection).await?.is_some() => SourceOwner::Hidden,
-            None => SourceOwner::Nobody,
-        }))
+        Ok(found.and_then(|it| it.value))
     }
 
     /// The change that gives the local group the source's configs; `None` if it has them.
     fn difference(
         &self,
         mirror: &Mirror,
-        mut source: DescribeConfigsResult,
-        owner: Option<SourceOwner>,
+        source: DescribeConfigsResult,
+        owner: Option<String>,
         notes: &mut Vec<String>,
     ) -> Option<Change> {
+        let needs_owner = has_dead_letter_topic(&source);
         let group = source.resource_name;
         let mut note = |why: &str| {
             notes.push(format!(
@@ -169,28 +153,6 @@ impl Groups {
         };
         let ours = self.metadata.image().configs.of(&resource);
         let mut configs = Vec::new();
-        let mut set_owner = |value: Option<String>| {
-            if ours.get(OWNER_KEY).map(|it| &**it) != value.as_deref() {
-                let key = OWNER_KEY.to_owned();
-                configs.push(ConfigValue { key, value });
-            }
-        };
-        match owner {
-            None => {}
-            Some(SourceOwner::Nobody) => set_owner(None),
-            Some(SourceOwner::Known(value)) => set_owner(Some(value)),
-            Some(SourceOwner::Hidden) => {
-                let is_copy = |it: &mut DescribeConfigsResourceResult| {
-                    it.name == COPY_KEY && it.value.as_deref() == Some("true")
-                };
-                if 0 < source.configs.extract_if(.., is_copy).count() {
-                    note(&format!(
-                        "the source does not tell whose permissions its dead letters have; \
-                         upgrade it, or set {COPY_KEY} here"
-                    ));
-                }
-            }
-        }
         for it in source.configs {
             if it.config_source != SET_ON_GROUP {
                 // Keys that the source does not know stay as they are.
@@ -208,6 +170,21 @@ impl Groups {
                 Err(refusal) => note(&refusal.message),
             }
         }
+        // An owner from this cluster answers only for the configs that it has seen.
+        let own = ours.get(OWNER_KEY).map(ToString::to_string);
+        let is_changed = configs
+            .iter()
+            .any(|it| [TOPIC_KEY, COPY_KEY].contains(&&*it.key));
+        let value = owner.or_else(|| own.clone().filter(|_| !is_changed));
+        if needs_owner && value.is_none() && self.has_authorizer {
+            note(&format!(
+                "the source names no owner of its DLQ, so set {TOPIC_KEY} here again"
+            ));
+        }
+        if value != own {
+            let key = OWNER_KEY.to_owned();
+            configs.push(ConfigValue { key, value });
+        }
         let mirror = mirror.record.name.clone();
         (!configs.is_empty()).then_some(Change::SetGroupConfigs {
             mirror,
@@ -215,4 +192,9 @@ impl Groups {
             configs,
         })
     }
+}
+
+fn has_dead_letter_topic(group: &DescribeConfigsResult) -> bool {
+    let topic = group.configs.iter().find(|it| it.name == TOPIC_KEY);
+    topic.is_some_and(|it| !it.value.as_deref().unwrap_or_default().is_empty())
 }

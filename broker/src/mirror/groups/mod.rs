@@ -56,6 +56,7 @@ type Topics = BTreeMap<Arc<str>, Arc<TopicImage>>;
 #[derive(Debug)]
 pub(crate) struct Groups {
     me: BrokerId,
+    has_authorizer: bool,
     metadata: MetadataHandle,
     coordinator: Arc<Coordinator>,
     share_states: Arc<ShareStates>,
@@ -115,6 +116,7 @@ impl Groups {
             BrokerConnections::new(dialler.clone(), listener, images, purpose, ROUND_TIME_MAX);
         Arc::new(Self {
             me: config.node_id,
+            has_authorizer: config.authorization.is_some(),
             metadata: metadata.clone(),
             coordinator: Arc::clone(coordinator),
             share_states: Arc::clone(share_states),

@@ -42,6 +42,8 @@ enum LetterError {
     Target(#[from] TargetError),
     #[error(transparent)]
     Denied(#[from] Denied),
+    #[error("the DLQ has no owner whose ACLs apply: set errors.deadletterqueue.topic.name again")]
+    NoOwner,
     #[error("the topic cannot be created: {0}")]
     NotCreated(String),
     #[error("the topic's partition has no leader that answers")]

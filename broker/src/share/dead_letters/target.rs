@@ -54,9 +54,8 @@ impl Target {
         let config = queue.parts.config();
         let source: &str = queue.partition.topic();
         let is_missing = target(&config.share_groups, image, name)?.is_none();
-        if let Some(acls) = &config.authorization
-            && let Some(owner) = Owner::of(image, &queue.key.group)
-        {
+        if let Some(acls) = &config.authorization {
+            let owner = Owner::of(image, &queue.key.group).ok_or(LetterError::NoOwner)?;
             let access = if has_copies {
                 Operation::Read
             } else {
