@@ -1,7 +1,8 @@
 //! Follows the CRL file of a listener, and tells open connections of their revocation.
 //!
-//! **Invariant:** only a revocation closes a connection. A list that is missing or has expired
-//! refuses new ones, so that a late renewal does not stop all running applications at once.
+//! **Invariant:** a connection ends only if a list revokes its certificate, or is too new to name
+//! it. A list that is missing or has expired only refuses new ones, so that a late renewal does not
+//! stop all running applications at once.
 
 use std::{collections::BTreeSet, future::pending, sync::Arc, time::Duration};
 
@@ -219,7 +220,7 @@ impl ClientChain {
     pub(super) async fn revoked(mut self) -> Refused {
         loop {
             let lists = self.lists.borrow_and_update().clone();
-            if let Some(refused) = lists.and_then(|it| it.revoked(&self.certificates)) {
+            if let Some(refused) = lists.and_then(|it| it.reason_to_close(&self.certificates)) {
                 return refused;
             }
             if self.lists.changed().await.is_err() {

@@ -308,6 +308,24 @@ fn an_expired_list_is_announced_refuses_handshakes_and_closes_only_the_revoked()
 }
 
 #[test]
+fn a_list_closes_the_connection_of_a_certificate_that_expired_before_it() {
+    let ca = Party::root("ca");
+    let listener = Listener::new(&ca.chain, &ca.list(1, &[]));
+    for (issuer, year, expected) in [
+        (&ca, 1999, Some(Reason::Outlived)),
+        (&ca, 2001, None),
+        (&Party::root("other-ca"), 1999, None),
+    ] {
+        let mut parameters = CertificateParams::default();
+        parameters.not_after = date_time_ymd(year, 1, 1);
+        let key = KeyPair::generate().unwrap();
+        let certificate = parameters.signed_by(&key, &issuer.issuer).unwrap();
+        let refused = listener.file.now().reason_to_close(&[certificate.into()]);
+        assert_eq!(refused.map(|it| it.reason), expected, "{year}");
+    }
+}
+
+#[test]
 fn a_trusted_ca_without_a_list_is_named() {
     let east = Party::root("east-ca");
     let west = Party::root("west-ca");

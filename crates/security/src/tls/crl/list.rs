@@ -108,6 +108,11 @@ impl List {
         self.serials.contains(&certificate.serial) && self.issuer == certificate.issuer
     }
 
+    /// Whether the certificate had expired before this list, which then need not name it.
+    pub(super) fn outlives(&self, certificate: &Certificate) -> bool {
+        certificate.expires_at <= self.issued_at && self.issuer == certificate.issuer
+    }
+
     pub(super) fn is_issued_by(&self, ca: &Certificate) -> bool {
         ca.subject.eq(&self.issuer) && self.signed.is_by(ca)
     }

@@ -126,6 +126,9 @@ pub enum Reason {
     /// A list names this CA of the chain.
     #[error("depends on the CA {0:?}, which is revoked")]
     CaRevoked(String),
+    /// The certificate of an open connection had expired when its CA issued a list.
+    #[error("has expired, so the newest CRL of its CA does not cover it")]
+    Outlived,
     /// A list for the chain expired at this time.
     #[error("cannot be checked: a CRL for its chain expired at {0}; renew it in {KEY}")]
     Expired(String),

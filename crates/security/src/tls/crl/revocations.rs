@@ -246,8 +246,18 @@ impl Revocations {
             .collect()
     }
 
-    /// Whether the chain of an open connection is revoked. The client's certificate comes first.
-    pub fn revoked(&self, chain: &[CertificateDer<'_>]) -> Option<Refused> {
+    /// Why an open connection with this chain must end. A CA leaves expired certificates out of its
+    /// lists, so nobody could revoke such a connection.
+    pub fn reason_to_close(&self, chain: &[CertificateDer<'_>]) -> Option<Refused> {
+        self.revoked(chain).or_else(|| {
+            let own = Certificate::read(chain.first()?).ok()?;
+            let is_outlived = self.in_force().any(|it| it.outlives(&own));
+            is_outlived.then(|| own.refused(Reason::Outlived))
+        })
+    }
+
+    /// Whether the chain is revoked. The client's certificate comes first.
+    pub(super) fn revoked(&self, chain: &[CertificateDer<'_>]) -> Option<Refused> {
         let (own, intermediates) = chain.split_first()?;
         let own = Certificate::read(own).ok()?;
         let reason = self.find_revoked(&own, intermediates)?;

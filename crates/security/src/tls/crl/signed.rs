@@ -27,6 +27,8 @@ pub(super) struct Signed {
 /// The parts of a certificate that revocation needs.
 #[derive(Debug)]
 pub(super) struct Certificate {
+    /// Its notAfter, in seconds since 1970.
+    pub(super) expires_at: u64,
     pub(super) subject: Name,
     pub(super) issuer: Name,
     pub(super) serial: Vec<u8>,
@@ -67,6 +69,7 @@ impl Certificate {
         let fields = whole.tbs_certificate();
         let key = fields.subject_public_key_info();
         Ok(Self {
+            expires_at: fields.validity().not_after.to_unix_duration().as_secs(),
             subject: fields.subject().clone(),
             issuer: fields.issuer().clone(),
             serial: fields.serial_number().as_bytes().to_vec(),
