@@ -330,9 +330,11 @@ impl Leader {
         }
     }
 
-    /// Whether records with `acks` may be appended. Checked before the append.
+    /// Whether records with `acks` may be appended. Checked before the append. An unconfirmed log
+    /// takes none: their epoch would let it win against a log with more committed records.
     pub fn check(&self, acks: RequiredAcks) -> Result<(), NotEnoughReplicas> {
-        if acks == RequiredAcks::All && self.in_sync() < self.min_in_sync {
+        let needs_enough = acks == RequiredAcks::All || self.is_unconfirmed;
+        if needs_enough && self.in_sync() < self.min_in_sync {
             return Err(NotEnoughReplicas {
                 in_sync: self.in_sync(),
                 required: self.min_in_sync,

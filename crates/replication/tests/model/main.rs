@@ -251,6 +251,14 @@ fn a_remounted_snapshot_waits_for_the_other_of_two_replicas() {
 }
 
 #[test]
+fn a_restored_leader_accepts_no_records_that_could_replace_committed_ones() {
+    for acks in [RequiredAcks::None, RequiredAcks::Leader] {
+        let accepts = anywhere(1, |at| Produce(at, acks));
+        after(&[&COMMIT, &[Crash(2)], &RESTORE], &[accepts]).is_safe();
+    }
+}
+
+#[test]
 fn a_reassignment_after_a_restored_leader_loses_nothing() {
     after(
         &[&COMMIT, &FLUSH, &COMMIT, &[Crash(2)], &RESTORE],
@@ -361,16 +369,5 @@ mod admitted {
             ..scenario
         }
         .can_end(Violation::Replaced);
-    }
-
-    #[test]
-    fn records_that_a_restored_leader_accepts_replace_only_those_after_the_last_checkpoint() {
-        let accepts = [anywhere(1, |at| Produce(at, RequiredAcks::Leader))];
-        after(&[&COMMIT, &[Crash(2)], &RESTORE], &accepts).can_end(Violation::Lost);
-        let checkpointed = after(
-            &[&COMMIT, &[Flush(1), Flush(2), Crash(2)], &RESTORE],
-            &accepts,
-        );
-        checkpointed.explore(|it| it == Violation::Lost).unwrap();
     }
 }
