@@ -71,6 +71,7 @@ use authorize::AccessDecision;
 use context::{ConnectionInfo, RequestContext, Services};
 pub(crate) use records::produce_head::{ProduceWait, produce_wait};
 pub(crate) use request::{Kind, Request, request_bytes_max};
+use transactions::write_txn_markers;
 
 /// The future response to one request. It yields `None` if the request expects no response.
 pub(crate) type Answer = Pin<Box<dyn Future<Output = Answered> + Send>>;
@@ -359,7 +360,7 @@ fn answer(key: ApiKey, ctx: RequestContext, reply: Reply, request: &Request) -> 
         }
         ApiKey::AddOffsetsToTxn => answer!(may_close transactions::add_offsets_to_txn::handle),
         ApiKey::EndTxn => answer!(may_close transactions::end_txn::handle),
-        ApiKey::WriteTxnMarkers => begun(answer!(transactions::write_txn_markers::handle)),
+        ApiKey::WriteTxnMarkers => begun(answer!(may_close write_txn_markers::handle)),
         ApiKey::TxnOffsetCommit => answer!(may_close transactions::txn_offset_commit::handle),
         ApiKey::InitializeShareGroupState => {
             answer!(share::share_group_state::handle::<wire::Initialize>)

@@ -36,10 +36,7 @@ pub(crate) async fn start(config: &str) -> TestBroker {
     let raises_epoch = false;
     let partition = broker.partition("t", 0);
     for (batch, admission) in [
-        (
-            aborted,
-            Admission::Transaction(Confirmation { asked_at: 0 }),
-        ),
+        (aborted, Admission::Transaction(Confirmation::at(0))),
         (marker, Admission::Marker { raises_epoch }),
         (record(TIME_MS + 2000), Admission::AsItSays),
     ] {

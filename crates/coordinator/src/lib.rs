@@ -8,6 +8,7 @@
 //! - [`share_progress`]: the stored part of that state.
 //! - [`transaction`]: one transactional id; [`outcome_search`]: how one of its transactions ended.
 //! - [`connection_order`]: whether a request of a transactional producer is a delayed one.
+//! - [`signs_of_life`]: the same for writes after an abort; [`latest`]: the times of the aborts.
 
 #![expect(
     missing_docs,
@@ -20,8 +21,10 @@ pub mod consumer_group;
 pub mod group;
 pub mod history;
 pub mod kind;
+pub mod latest;
 pub mod outcome_search;
 pub mod pattern;
 pub mod share_partition;
 pub mod share_progress;
+pub mod signs_of_life;
 pub mod transaction;

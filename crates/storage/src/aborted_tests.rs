@@ -38,7 +38,7 @@ fn write(log: &mut Log, producer_id: i64, sequence: i32) -> i64 {
     push(
         log,
         batch,
-        Admission::Transaction(Confirmation { asked_at }),
+        Admission::Transaction(Confirmation::at(asked_at)),
     )
 }
 
@@ -103,7 +103,7 @@ fn a_log_that_begins_with_a_marker_lets_the_producer_continue_its_sequence() {
             log = place.open();
         }
         let next = |sequence| AppendRequest {
-            admission: Admission::Transaction(Confirmation { asked_at: 1 }),
+            admission: Admission::Transaction(Confirmation::at(1)),
             ..request(batch(0, 1, 10).producer(1, 0, sequence).transactional())
         };
         let mut is_appended = |request| {
@@ -257,7 +257,7 @@ fn a_marker_that_raises_the_epoch_does_not_outdate_the_confirmation_of_the_next_
         push(
             &mut log,
             next,
-            Admission::Transaction(Confirmation { asked_at })
+            Admission::Transaction(Confirmation::at(asked_at))
         ),
         2
     );

@@ -299,10 +299,14 @@ impl Group<'_> {
                 last_offset,
                 timestamp,
             } => {
+                // A client may send the same records again in its next transaction. To answer with
+                // the aborted batch would lose them.
+                let has_ended = sequenced.transactional
+                    && !pending.is_open_at(&producers, sequenced.producer_id, base_offset);
                 drop(producers);
                 let bytes_max = self.log.config.decompressed_bytes_max;
                 let stored = self.batch_at(base_offset);
-                if stored.is_some_and(|it| retry::differs(batch, &it, bytes_max)) {
+                if has_ended || stored.is_some_and(|it| retry::differs(batch, &it, bytes_max)) {
                     return Err(AppendError::Sequence(SequenceError::ReusedSequence {
                         producer_id: sequenced.producer_id,
                         sequence: sequenced.base_sequence,

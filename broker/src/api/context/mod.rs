@@ -25,7 +25,7 @@ use std::{
 };
 
 use odradek_config::Config;
-use odradek_coordinator::connection_order::Connection;
+use odradek_coordinator::{connection_order::Connection, signs_of_life::SignsOfLife};
 use odradek_protocol::ApiKey;
 use odradek_protocol::messages::{
     broker_document::{BrokerDocumentRequest, BrokerDocumentResponse},
@@ -296,6 +296,10 @@ pub(crate) struct ConnectionInfo {
     pub(super) inbound: OnceLock<Inbound>,
     /// Keeps the connection's transactional Produce requests in order.
     pub(crate) transactional_produces: Turns,
+    /// Keeps delayed writes of an aborted transaction out of the next one.
+    pub(super) signs_of_life: Mutex<SignsOfLife>,
+    /// Whether the client has named its software in ApiVersions (KIP-511).
+    pub(super) names_software: AtomicBool,
     /// The connection's batches that are in flight, or that were refused and will be retried.
     pub(super) sequence_gaps: SequenceGaps,
     /// Set by the first produce to a relayed topic.
@@ -331,9 +335,10 @@ impl ConnectionInfo {
         principal: Option<Principal>,
         sasl: Option<SaslSession>,
     ) -> Self {
+        let opened_at = Instant::now();
         Self {
             id,
-            opened_at: Instant::now(),
+            opened_at,
             peer,
             listener,
             principal: principal.map_or_else(OnceLock::new, OnceLock::from),
@@ -345,6 +350,8 @@ impl ConnectionInfo {
             life_line: OnceLock::new(),
             inbound: OnceLock::new(),
             transactional_produces: Turns::default(),
+            signs_of_life: Mutex::new(SignsOfLife::new(opened_at)),
+            names_software: AtomicBool::new(false),
             sequence_gaps: SequenceGaps::default(),
             saturation: OnceLock::new(),
             has_waiting_request: AtomicBool::new(false),

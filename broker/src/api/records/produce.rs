@@ -37,7 +37,7 @@ use uuid::Uuid;
 use super::{
     leader_hint::LeaderHints,
     relay_observer::RelayObserver,
-    transactional_produce::{ADDS_PARTITIONS_FROM, Admissions, admissions, unconfirmed},
+    transactional_produce::{ADDS_PARTITIONS_FROM, Admissions, admissions, admissions_at_once},
 };
 use crate::{
     api::{
@@ -193,8 +193,10 @@ impl Started {
             return Self::Enqueued(enqueue_all(ctx, request, acks, &Admissions::default()));
         };
         let turn = ctx.connection.transactional_produces.take();
-        if turn.has_come() && unconfirmed(ctx, &request).is_empty() {
-            return Self::Enqueued(enqueue_all(ctx, request, acks, &Admissions::default()));
+        if turn.has_come()
+            && let Some(admissions) = admissions_at_once(ctx, &request)
+        {
+            return Self::Enqueued(enqueue_all(ctx, request, acks, &admissions));
         }
         Self::InTransaction {
             transactional_id,
@@ -607,7 +609,7 @@ mod tests {
         for (epoch, expected) in [(0, ErrorCode::None), (1, ErrorCode::NotLeaderOrFollower)] {
             let batch = BatchBuilder::new().producer(7, epoch, 0).transactional();
             let mut request = AppendRequest::new(batch.record(0, None, None).build().to_bytes());
-            request.admission = Admission::Transaction(Confirmation { asked_at: 0 });
+            request.admission = Admission::Transaction(Confirmation::at(0));
             let enqueued = Enqueued {
                 reply: partition.enqueue_append(request, RequiredAcks::Leader),
                 partition: Arc::clone(&partition),

@@ -4,10 +4,21 @@
 //! has confirmed the partition. Later Produce requests on the same connection wait too, so that
 //! records stay in order. If the transaction is already open in every partition of a request, the
 //! coordinator is not asked and nothing waits.
+//!
+//! In the older protocol, a batch must also come on a connection that has shown a
+//! [sign of life](odradek_coordinator::signs_of_life) since the producer's last abort in its
+//! partition. A leader does not know the aborts before its election, so that counts as one.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
-use odradek_coordinator::transaction::{ProducerIdentity, TransactionVersion};
+use odradek_coordinator::{
+    latest::digest,
+    transaction::{ProducerIdentity, TransactionVersion},
+};
 use odradek_protocol::{
     ErrorCode, TopicPartition, messages::produce::ProduceRequest, records::BatchHeader,
 };
@@ -26,6 +37,8 @@ use crate::{
 pub(super) const ADDS_PARTITIONS_FROM: i16 = 12;
 /// From this version on clients know `TransactionAbortable`.
 const ABORTABLE_FROM: i16 = 11;
+/// The last version that KafkaJS knows.
+const KAFKAJS_VERSION_MAX: i16 = 7;
 /// From this version on, topics are named by id (KIP-516).
 const TOPIC_IDS_FROM: i16 = 13;
 
@@ -47,14 +60,69 @@ impl Admissions {
         let key = TopicPartition::new(Arc::clone(partition.topic()), partition.index());
         self.0.get(&key).copied().unwrap_or(Ok(Admission::AsItSays))
     }
+
+    /// Refuses the batches that may belong to an aborted transaction. Call it in the order of the
+    /// connection's requests.
+    fn without_delayed(mut self, ctx: &RequestContext, batches: Vec<Batch>) -> Self {
+        if !needs_sign_of_life(ctx) {
+            return self;
+        }
+        let writer = ctx.services.transactions.marker_writer();
+        let mut signs = ctx.connection.signs_of_life.lock();
+        for batch in &batches {
+            signs.note(batch.write());
+        }
+        for batch in batches {
+            let write = batch.write();
+            let aborted_at = writer.aborted_at(&batch.partition, batch.producer);
+            let since = aborted_at.max(batch.log.elected_at());
+            // With a confirmation, the log refuses the batch if a marker overtakes this check.
+            let open = Admission::Transaction(Confirmation::at(batch.asked_at));
+            let admission = self.0.entry(batch.partition).or_insert(Ok(open));
+            if admission.is_ok() && signs.admit(write, since, Instant::now()).is_err() {
+                *admission = Err(SEND_AGAIN);
+            }
+        }
+        self
+    }
 }
 
-/// The partitions in which the request's transaction is not open yet. Each comes with the producer
-/// of its batch and with its log end offset.
-pub(in crate::api) fn unconfirmed(
-    ctx: &RequestContext,
-    request: &ProduceRequest,
-) -> Vec<Unconfirmed> {
+/// KafkaJS partitions its records anew for a retry, which can lose some. So a client that may be
+/// KafkaJS is not asked. It has one batch in flight, and gives the sequence numbers of a failed one
+/// to the next. So the log refuses the second of the two, and that transaction cannot go on.
+fn needs_sign_of_life(ctx: &RequestContext) -> bool {
+    let may_be_kafkajs = ctx.api_version <= KAFKAJS_VERSION_MAX
+        && !ctx.connection.names_software.load(Ordering::Relaxed);
+    ctx.api_version < ADDS_PARTITIONS_FROM && !may_be_kafkajs
+}
+
+/// A transactional batch for a partition that this broker leads.
+#[derive(Debug)]
+struct Batch {
+    log: Arc<Partition>,
+    partition: TopicPartition,
+    producer: ProducerIdentity,
+    base_sequence: i32,
+    /// The log end offset before the other facts were read.
+    asked_at: i64,
+    is_open: bool,
+    /// An earlier transaction of the producer is about to be aborted.
+    is_doubtful: bool,
+}
+
+impl Batch {
+    const fn is_unconfirmed(&self) -> bool {
+        !self.is_open || self.is_doubtful
+    }
+
+    /// Identifies the batch and its retries.
+    fn write(&self) -> u64 {
+        let ProducerIdentity { id, epoch } = self.producer;
+        digest((&self.partition, id, epoch, self.base_sequence))
+    }
+}
+
+fn batches(ctx: &RequestContext, request: &ProduceRequest) -> Vec<Batch> {
     let replicas = &ctx.services.replicas;
     let topics = request.topic_data.iter();
     let batches = topics.flat_map(|topic| {
@@ -64,35 +132,24 @@ pub(in crate::api) fn unconfirmed(
             if !header.attributes.is_transactional() {
                 return None;
             }
-            let found = find(ctx.api_version, replicas, topic, data.index).ok()?;
+            let log = find(ctx.api_version, replicas, topic, data.index).ok()?;
             let producer = ProducerIdentity {
                 id: header.producer_id,
                 epoch: header.producer_epoch,
             };
-            let is_open = found
-                .view()
-                .has_open_transaction(producer.id, producer.epoch);
             let writer = ctx.services.transactions.marker_writer();
-            let is_doubtful = writer.doubtful(&found, producer.id).is_some();
-            (!is_open || is_doubtful).then(|| Unconfirmed {
+            Some(Batch {
+                partition: log.identity().name(),
                 producer,
-                is_doubtful,
-                asked_at: found.view().log_end_offset(),
-                partition: TopicPartition::new(Arc::clone(found.topic()), found.index()),
+                base_sequence: header.base_sequence,
+                asked_at: log.view().log_end_offset(),
+                is_open: log.view().has_open_transaction(producer.id, producer.epoch),
+                is_doubtful: writer.doubtful(&log, producer.id).is_some(),
+                log,
             })
         })
     });
     batches.collect()
-}
-
-/// See [`unconfirmed`].
-#[derive(Debug)]
-pub(in crate::api) struct Unconfirmed {
-    partition: TopicPartition,
-    producer: ProducerIdentity,
-    asked_at: i64,
-    /// An earlier transaction of the producer is about to be aborted.
-    is_doubtful: bool,
 }
 
 fn find(
@@ -108,6 +165,16 @@ fn find(
     }
 }
 
+/// The admissions of a request whose transaction is open in all its partitions, or else `None`.
+pub(in crate::api) fn admissions_at_once(
+    ctx: &RequestContext,
+    request: &ProduceRequest,
+) -> Option<Admissions> {
+    let batches = batches(ctx, request);
+    let must_ask = batches.iter().any(Batch::is_unconfirmed);
+    (!must_ask).then(|| Admissions::default().without_delayed(ctx, batches))
+}
+
 /// Asks the coordinator about the partitions of the request in which the transaction is not open.
 pub(in crate::api) async fn admissions(
     ctx: &RequestContext,
@@ -115,10 +182,12 @@ pub(in crate::api) async fn admissions(
     request: &ProduceRequest,
     deadline: Instant,
 ) -> Admissions {
-    let asked = unconfirmed(ctx, request);
-    let Some(producer) = asked.first().map(|first| first.producer) else {
-        return Admissions::default();
+    let mut asked = batches(ctx, request);
+    let unconfirmed = asked.iter().find(|it| it.is_unconfirmed());
+    let Some(producer) = unconfirmed.map(|first| first.producer) else {
+        return Admissions::default().without_delayed(ctx, asked);
     };
+    asked.retain(Batch::is_unconfirmed);
     let question = Question {
         transactional_id: transactional_id.to_owned(),
         producer,
@@ -129,6 +198,7 @@ pub(in crate::api) async fn admissions(
             TransactionVersion::Older
         },
     };
+    let coordinator_epoch = question.coordinator_epoch(&ctx.services);
     let deadline = deadline.min(Instant::now() + CONFIRMATION_TIME_MAX);
     let answers = confirm(&ctx.services, question, deadline).await;
     let admissions = asked.into_iter().map(|asked| {
@@ -139,6 +209,7 @@ pub(in crate::api) async fn admissions(
             ErrorCode::None if asked.is_doubtful => Err(SEND_AGAIN),
             ErrorCode::None => Ok(Admission::Transaction(Confirmation {
                 asked_at: asked.asked_at,
+                coordinator_epoch,
             })),
             code => Err(told(code, ctx.api_version)),
         };
@@ -147,12 +218,13 @@ pub(in crate::api) async fn admissions(
     let mut admissions: BTreeMap<_, _> = admissions.collect();
     // This broker may have become the leader of more partitions meanwhile. Their logs would refuse
     // the batches with a code that is fatal for the producer.
-    for unasked in unconfirmed(ctx, request) {
+    let batches = batches(ctx, request);
+    for unasked in batches.iter().filter(|it| it.is_unconfirmed()) {
         admissions
-            .entry(unasked.partition)
+            .entry(unasked.partition.clone())
             .or_insert(Err(SEND_AGAIN));
     }
-    Admissions(admissions)
+    Admissions(admissions).without_delayed(ctx, batches)
 }
 
 /// The error code for the producer when its partition was not confirmed.

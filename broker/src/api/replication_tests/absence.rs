@@ -63,7 +63,7 @@ async fn put(leader: &Arc<Partition>, key: &str, value: Option<&str>) -> i64 {
 async fn begin_transaction(leader: &Arc<Partition>, key: &str, value: &str) {
     let batch = batch(leader, key, Some(value)).producer(PRODUCER, 0, 0);
     let asked_at = leader.view().log_end_offset();
-    let confirmed = Admission::Transaction(Confirmation { asked_at });
+    let confirmed = Admission::Transaction(Confirmation::at(asked_at));
     append(leader, batch.transactional(), confirmed).await;
 }
 

@@ -26,7 +26,7 @@ const PRODUCER: i64 = 7;
 const MARKER: Admission = Admission::Marker {
     raises_epoch: false,
 };
-const CONFIRMED: Admission = Admission::Transaction(Confirmation { asked_at: i64::MAX });
+const CONFIRMED: Admission = Admission::Transaction(Confirmation::at(i64::MAX));
 
 /// Broker 1 leads the mirror topic `t`.
 async fn start() -> (Cluster, Arc<Partition>) {

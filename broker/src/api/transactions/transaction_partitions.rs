@@ -36,6 +36,21 @@ pub(in crate::api) struct Question {
     pub(in crate::api) version: TransactionVersion,
 }
 
+impl Question {
+    /// The epoch for the confirmation; read it before asking. A deposed coordinator is asked only
+    /// with outdated metadata, so the log notices it by the marker of its successor.
+    pub(in crate::api) fn coordinator_epoch(&self, services: &Services) -> i32 {
+        match self.version {
+            TransactionVersion::Older => {
+                let image = services.metadata.image();
+                Transactions::epoch_of(&image, &self.transactional_id).unwrap_or(-1)
+            }
+            // The producer's epoch refuses a late batch.
+            TransactionVersion::Newer => i32::MAX,
+        }
+    }
+}
+
 /// The result for each partition. `ErrorCode::None` means that it belongs to the transaction.
 pub(in crate::api) type Answers = BTreeMap<TopicPartition, ErrorCode>;
 

@@ -1,16 +1,18 @@
 //! TxnOffsetCommit: offsets that take effect when a transaction commits.
 //!
 //! The group's coordinator makes sure that its partition of `__consumer_offsets` belongs to the
-//! transaction, as the leader of any other partition does.
+//! transaction, as the leader of any other partition does. After an abort in the older protocol, it
+//! asks for a [sign of life](odradek_coordinator::signs_of_life).
 
 use std::time::Duration;
 
 use odradek_coordinator::{
     connection_order::{Connection, OldConnection},
+    latest::digest,
     transaction::{ProducerIdentity, TransactionVersion},
 };
 use odradek_protocol::{
-    ErrorCode, LeaderEpoch, TopicPartition,
+    ErrorCode, LeaderEpoch,
     messages::txn_offset_commit::{
         TxnOffsetCommitRequest, TxnOffsetCommitRequestTopic, TxnOffsetCommitResponse,
         TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
@@ -131,18 +133,32 @@ async fn transaction(
 ) -> Result<InTransaction, ErrorCode> {
     let services = &ctx.services;
     let image = services.metadata.image();
-    let TopicPartition { topic, partition } =
+    let at =
         Coordinator::partition_of(&image, &request.group_id).ok_or(ErrorCode::NotCoordinator)?;
-    let log = services.replicas.partition(&topic, partition);
+    let log = services.replicas.partition(&at.topic, at.partition);
     let log = log.map_err(|_| ErrorCode::NotCoordinator)?;
     let producer = ProducerIdentity {
         id: request.producer_id,
         epoch: request.producer_epoch,
     };
-    let in_transaction = |confirmation| InTransaction {
-        producer_id: producer.id,
-        producer_epoch: producer.epoch,
-        confirmation,
+    let in_transaction = |confirmation| {
+        if ctx.api_version < ADDS_PARTITION_FROM {
+            // The log refuses the offsets if a marker overtakes this check.
+            let aborted_at = services
+                .transactions
+                .marker_writer()
+                .aborted_at(&at, producer);
+            let write = write_of(request);
+            let mut signs = ctx.connection.signs_of_life.lock();
+            signs.note(write);
+            let admitted = signs.admit(write, aborted_at, Instant::now());
+            admitted.map_err(|_| ErrorCode::CoordinatorLoadInProgress)?;
+        }
+        Ok(InTransaction {
+            producer_id: producer.id,
+            producer_epoch: producer.epoch,
+            confirmation: Some(confirmation),
+        })
     };
     if services
         .transactions
@@ -153,25 +169,29 @@ async fn transaction(
         // The client tries again, until that transaction is aborted.
         return Err(ErrorCode::CoordinatorLoadInProgress);
     }
-    if log.view().has_open_transaction(producer.id, producer.epoch) {
-        return Ok(in_transaction(None));
-    }
     let asked_at = log.view().log_end_offset();
+    if log.view().has_open_transaction(producer.id, producer.epoch) {
+        return in_transaction(Confirmation::at(asked_at));
+    }
     let question = Question {
         transactional_id: request.transactional_id.clone(),
         producer,
-        partitions: vec![TopicPartition::new(topic, partition)],
+        partitions: vec![at.clone()],
         version: if ADDS_PARTITION_FROM <= ctx.api_version {
             TransactionVersion::Newer
         } else {
             TransactionVersion::Older
         },
     };
+    let coordinator_epoch = question.coordinator_epoch(services);
     let deadline = Instant::now() + CONFIRMATION_TIME_MAX;
     let answers = confirm(services, question, deadline).await;
     let refused = answers.values().find(|code| code.is_error());
     match refused {
-        None => Ok(in_transaction(Some(Confirmation { asked_at }))),
+        None => in_transaction(Confirmation {
+            asked_at,
+            coordinator_epoch,
+        }),
         Some(ErrorCode::ProducerFenced) => Err(ErrorCode::InvalidProducerEpoch),
         Some(ErrorCode::TransactionAbortable) if ctx.api_version < ABORTABLE_FROM => {
             Err(ErrorCode::InvalidTxnState)
@@ -180,6 +200,20 @@ async fn transaction(
         Some(code) if code.retriable() => Err(ErrorCode::CoordinatorLoadInProgress),
         Some(code) => Err(*code),
     }
+}
+
+/// Identifies the commit. Some clients list the partitions of a retry in another order.
+fn write_of(request: &TxnOffsetCommitRequest) -> u64 {
+    let sender = digest((
+        &request.group_id,
+        request.producer_id,
+        request.producer_epoch,
+    ));
+    let positions = request.topics.iter().flat_map(|topic| {
+        let partitions = topic.partitions.iter();
+        partitions.map(|it| digest((&topic.name, it.partition_index, it.committed_offset)))
+    });
+    positions.fold(sender, u64::wrapping_add)
 }
 
 fn commit(

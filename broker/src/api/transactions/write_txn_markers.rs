@@ -3,7 +3,10 @@
 
 use std::sync::Arc;
 
-use odradek_coordinator::transaction::{ProducerIdentity, TransactionVersion};
+use odradek_coordinator::{
+    connection_order::OldConnection,
+    transaction::{ProducerIdentity, TransactionVersion},
+};
 use odradek_protocol::{
     ErrorCode, TopicPartition,
     messages::write_txn_markers::{
@@ -23,8 +26,10 @@ use crate::{
 pub(in crate::api) async fn handle(
     ctx: &RequestContext,
     request: WriteTxnMarkersRequest,
-) -> WriteTxnMarkersResponse {
+) -> Result<WriteTxnMarkersResponse, OldConnection> {
     let writer = ctx.services.transactions.marker_writer();
+    // Only a coordinator is sure to send its marker again after a closed connection.
+    let sender = ctx.connection.broker.get().map(|_| ctx.connection.order());
     // Start all writes before waiting for the first one.
     let started = request.markers.into_iter().map(|marker| {
         let end = end_of(&marker);
@@ -32,13 +37,15 @@ pub(in crate::api) async fn handle(
             let name: Arc<str> = topic.name.into();
             let partitions = topic.partition_indexes.into_iter().map(|index| {
                 let partition = TopicPartition::new(Arc::clone(&name), index);
-                (writer.write(&partition, &end), partition)
+                Ok((writer.write_from(sender, &partition, &end)?, partition))
             });
-            (name.to_string(), partitions.collect::<Vec<_>>())
+            let partitions: Result<Vec<_>, OldConnection> = partitions.collect();
+            Ok((name.to_string(), partitions?))
         });
-        (marker.producer_id, topics.collect::<Vec<_>>())
+        let topics: Result<Vec<_>, OldConnection> = topics.collect();
+        Ok((marker.producer_id, topics?))
     });
-    let started: Vec<_> = started.collect();
+    let started = started.collect::<Result<Vec<_>, OldConnection>>()?;
     let mut markers = Vec::with_capacity(started.len());
     for (producer_id, topics) in started {
         let mut result = WritableTxnMarkerResult {
@@ -70,7 +77,7 @@ pub(in crate::api) async fn handle(
         }
         markers.push(result);
     }
-    WriteTxnMarkersResponse { markers }
+    Ok(WriteTxnMarkersResponse { markers })
 }
 
 fn end_of(marker: &WritableTxnMarker) -> EndOfTransaction {

@@ -4,15 +4,20 @@
 //! In a partition of `__consumer_offsets`, the marker also applies or drops the transaction's
 //! pending offsets.
 //!
-//! **Invariant:** a transaction that was open when the log lost its end gets its own outcome. Its
-//! marker may be among the lost records, and the next marker may belong to a later transaction. So
-//! that marker must name it, or wait until [`orphans`](super::orphans) has found the outcome.
+//! **Invariants:**
+//! - A transaction that was open when the log lost its end gets its own outcome. Its marker may be
+//!   among the lost records, and the next marker may belong to a later transaction. So that marker
+//!   must name it, or wait until [`orphans`](super::orphans) has found the outcome.
+//! - In the older protocol, a marker counts only if its coordinator cannot have repeated it
+//!   elsewhere: on a newer connection, or at an earlier leader. It could end the next transaction.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use odradek_coordinator::{
+    connection_order::{Connection, OldConnection},
     group::GroupError,
+    latest::Latest,
     transaction::{ProducerIdentity, TransactionVersion},
 };
 use odradek_protocol::{
@@ -28,7 +33,7 @@ use odradek_storage::{
     producer_state::{ProducerSummary, TransactionError as LogTransactionError},
 };
 use parking_lot::Mutex;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
 use crate::{
@@ -121,6 +126,10 @@ pub(crate) struct MarkerWriter {
     /// The outcomes that [`orphans`](super::orphans) has found.
     pub(super) outcomes: Arc<Mutex<BTreeMap<OpenTransaction, TransactionOutcome>>>,
     pub(super) overdue: Arc<Mutex<OverdueMarkers>>,
+    /// The time of the last abort marker of the older protocol, by partition, producer and epoch.
+    pub(super) aborts: Arc<Mutex<Latest<Instant>>>,
+    /// The newest connection that has brought a marker, by partition and producer id.
+    pub(super) senders: Arc<Mutex<Latest<Connection>>>,
 }
 
 /// The markers that are in a log, and were not committed in time, by partition and producer id.
@@ -134,13 +143,71 @@ impl MarkerWriter {
         partition: &TopicPartition,
         end: &EndOfTransaction,
     ) -> impl Future<Output = Result<(), MarkerError>> + Send + use<> {
-        let key = (partition.clone(), end.producer.id);
-        let enqueued = match self.checked(partition, end) {
+        self.finish(partition, end, self.begin(partition, end))
+    }
+
+    /// Like [`write`](Self::write). `sender` is set if the marker comes from another broker.
+    pub(crate) fn write_from(
+        &self,
+        sender: Option<Connection>,
+        partition: &TopicPartition,
+        end: &EndOfTransaction,
+    ) -> Result<impl Future<Output = Result<(), MarkerError>> + Send + use<>, OldConnection> {
+        let enqueued = match sender.filter(|_| end.version == TransactionVersion::Older) {
+            Some(sender) => self.begin_in_order(sender, partition, end)?,
+            None => self.begin(partition, end),
+        };
+        Ok(self.finish(partition, end, enqueued))
+    }
+
+    /// When this leader last enqueued an abort marker after which the producer keeps its epoch. The
+    /// time is set before the marker is in the log.
+    pub(crate) fn aborted_at(
+        &self,
+        partition: &TopicPartition,
+        producer: ProducerIdentity,
+    ) -> Option<Instant> {
+        self.aborts
+            .lock()
+            .get((partition, producer.id, producer.epoch))
+    }
+
+    fn begin_in_order(
+        &self,
+        sender: Connection,
+        at: &TopicPartition,
+        end: &EndOfTransaction,
+    ) -> Result<Enqueued, OldConnection> {
+        let elected_at = match self.replicas.partition(&at.topic, at.partition) {
+            Ok(partition) => partition.elected_at(),
+            Err(error) => return Ok(Enqueued::OfClients(Err(error))),
+        };
+        let key = (at, end.producer.id);
+        // Held until the marker is enqueued, so that its repetition cannot overtake it.
+        let mut senders = self.senders.lock();
+        if Some(sender) < senders.get(key) || Some(sender.opened_at) < elected_at {
+            return Err(OldConnection);
+        }
+        senders.note(key, sender);
+        Ok(self.begin(at, end))
+    }
+
+    fn begin(&self, partition: &TopicPartition, end: &EndOfTransaction) -> Enqueued {
+        match self.checked(partition, end) {
             Ok(checked) => self
-                .earlier_attempt(&key, end)
+                .earlier_attempt(&(partition.clone(), end.producer.id), end)
                 .unwrap_or_else(|| self.enqueue_marker(partition, &checked)),
             Err(error) => Enqueued::OfClients(Err(error)),
-        };
+        }
+    }
+
+    fn finish(
+        &self,
+        partition: &TopicPartition,
+        end: &EndOfTransaction,
+        enqueued: Enqueued,
+    ) -> impl Future<Output = Result<(), MarkerError>> + Send + use<> {
+        let key = (partition.clone(), end.producer.id);
         let overdue = Arc::clone(&self.overdue);
         let end = end.clone();
         enqueued.done(move |in_log| drop(overdue.lock().insert(key, (end, in_log))))
@@ -225,6 +292,10 @@ impl MarkerWriter {
             version,
             ref participants,
         } = *end;
+        if outcome == TransactionOutcome::Abort && version == TransactionVersion::Older {
+            let key = (partition, producer.id, producer.epoch);
+            self.aborts.lock().note(key, Instant::now());
+        }
         let marker = EndTransactionMarker {
             outcome,
             coordinator_epoch,

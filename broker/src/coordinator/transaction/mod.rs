@@ -134,6 +134,8 @@ impl Transactions {
                 clock: clock.clone(),
                 outcomes: Arc::default(),
                 overdue: Arc::default(),
+                aborts: Arc::default(),
+                senders: Arc::default(),
             },
             peers: BrokerConnections::new(
                 dialler,
@@ -234,6 +236,13 @@ impl Transactions {
     /// The broker that coordinates that transactional id, according to the image.
     pub(crate) fn broker_of(image: &MetadataImage, transactional_id: &str) -> Option<BrokerId> {
         shards::broker_of(image, TRANSACTIONS_TOPIC, transactional_id)
+    }
+
+    /// The epoch of that coordinator, according to the image.
+    pub(crate) fn epoch_of(image: &MetadataImage, transactional_id: &str) -> Option<i32> {
+        let place = shards::place_of(image, TRANSACTIONS_TOPIC, transactional_id)?;
+        let partition = image.topic(&place.topic)?.partition(place.partition)?;
+        Some(partition.leader_epoch.0)
     }
 
     /// The lane for requests to the coordinator of that transactional id.

@@ -21,6 +21,11 @@ impl Partition {
             .min()
     }
 
+    /// When this leader took over; `None` if no other can have come before it.
+    pub(crate) fn elected_at(&self) -> Option<Instant> {
+        self.state.elected_at()
+    }
+
     /// Sets the replication throttles that apply to this partition.
     pub(in crate::replica) fn limit_copies(&self, limited: Limited) {
         *self.limited.lock() = limited;

@@ -14,7 +14,7 @@ use std::{
 use odradek_protocol::LeaderEpoch;
 use odradek_replication::{ReplicaState, state::Effects};
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
+use tokio::{sync::oneshot, time::Instant};
 
 use super::append_queue::Group;
 
@@ -31,6 +31,8 @@ pub(super) struct SharedState {
 #[derive(Debug)]
 struct Locked {
     state: ReplicaState,
+    /// When this replica last began or ceased to lead in an epoch, or was opened.
+    role_changed_at: Instant,
     /// By the offset that releases them; at most one for each produce request in flight. `None`
     /// once no follower fetches any more.
     waiters: Option<BTreeMap<i64, Group<oneshot::Sender<()>>>>,
@@ -40,7 +42,11 @@ impl SharedState {
     pub(super) fn new(state: ReplicaState) -> Self {
         let waiters = Some(BTreeMap::new());
         let shared = Self {
-            locked: Mutex::new(Locked { state, waiters }),
+            locked: Mutex::new(Locked {
+                state,
+                role_changed_at: Instant::now(),
+                waiters,
+            }),
             high_watermark: AtomicI64::default(),
             epoch_and_role: AtomicI64::default(),
             is_closed: AtomicBool::default(),
@@ -55,9 +61,16 @@ impl SharedState {
 
     /// Applies an event, and answers the waiters whose fate it decides.
     pub(super) fn update<T>(&self, event: impl FnOnce(&mut ReplicaState) -> T) -> (T, Effects) {
-        let Locked { state, waiters } = &mut *self.locked.lock();
+        let Locked {
+            state,
+            role_changed_at,
+            waiters,
+        } = &mut *self.locked.lock();
         let led_in = state.leads_in();
         let result = event(state);
+        if state.leads_in() != led_in {
+            *role_changed_at = Instant::now();
+        }
         // A producer may read its records as soon as it has the acknowledgement.
         self.publish(state);
         while let Some(first) = waiters.as_mut().and_then(BTreeMap::first_entry) {
@@ -74,7 +87,7 @@ impl SharedState {
     /// Resolves when everything below `end` is committed; `None` if it is already. The receiver
     /// fails when `epoch`, the leader epoch of the records, is over.
     pub(super) fn committed(&self, epoch: LeaderEpoch, end: i64) -> Option<oneshot::Receiver<()>> {
-        let Locked { state, waiters } = &mut *self.locked.lock();
+        let Locked { state, waiters, .. } = &mut *self.locked.lock();
         let has_committed = state.has_committed(epoch, end);
         if has_committed == Some(true) {
             return None;
@@ -86,6 +99,11 @@ impl SharedState {
             same_end.push(sender);
         }
         Some(receiver)
+    }
+
+    pub(super) fn elected_at(&self) -> Option<Instant> {
+        let locked = self.locked.lock();
+        (LeaderEpoch(0) < locked.state.leader_epoch()).then_some(locked.role_changed_at)
     }
 
     /// Fails all requests that wait for a commit, now or later.

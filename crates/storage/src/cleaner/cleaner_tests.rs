@@ -108,7 +108,7 @@ fn a_truncation_reopens_no_transaction_whose_marker_is_purged() {
         log.flush(NOW_MS).unwrap();
     };
     let record = |key: &[u8]| BatchBuilder::new().record(NOW_MS, Some(key), Some(&[0; 600]));
-    let confirmed = Admission::Transaction(Confirmation { asked_at: 1 });
+    let confirmed = Admission::Transaction(Confirmation::at(1));
     let abort = EndTransactionMarker {
         outcome: TransactionOutcome::Abort,
         coordinator_epoch: 0,

@@ -5,7 +5,8 @@
 //!
 //! **Invariant:** a batch may begin a transaction only if the coordinator has confirmed the
 //! partition, and no marker can have ended that transaction since the leader asked. Otherwise a
-//! late batch would begin a transaction that never ends (KIP-890).
+//! late batch would begin a transaction that never ends (KIP-890). A coordinator confirms nothing
+//! after the marker of its successor.
 
 use odradek_protocol::records::control::TransactionOutcome;
 use thiserror::Error;
@@ -32,6 +33,19 @@ pub struct TransactionMarker {
 pub struct Confirmation {
     /// The log end offset at the time when the leader asked the coordinator.
     pub asked_at: i64,
+    /// The epoch of the coordinator in the leader's metadata at that time.
+    pub coordinator_epoch: i32,
+}
+
+impl Confirmation {
+    /// A confirmation that only a later marker outdates, because its transaction is open in the
+    /// log, or has an epoch of its own.
+    pub const fn at(asked_at: i64) -> Self {
+        Self {
+            asked_at,
+            coordinator_epoch: i32::MAX,
+        }
+    }
 }
 
 /// Why a batch, or the end of a transaction, does not fit the producer's transaction.
@@ -46,8 +60,8 @@ pub enum TransactionError {
         /// The producer.
         producer_id: i64,
     },
-    /// A marker was written after the leader asked the coordinator. The confirmed transaction may
-    /// have ended, so the leader must ask again.
+    /// A marker was written after the leader asked the coordinator, or by a newer coordinator. The
+    /// confirmed transaction may have ended, so the leader must ask again.
     #[error(
         "a transaction of producer {producer_id} ended while the leader was verifying it with the \
          coordinator"
@@ -97,19 +111,19 @@ impl Producer {
         confirmation: Option<Confirmation>,
     ) -> Result<(), TransactionError> {
         let producer_id = batch.producer_id;
-        if self.transaction_start.is_some() {
-            // An open transaction of another epoch waits for its marker.
-            let continues = batch.transactional && self.epoch == batch.producer_epoch;
-            return if continues {
-                Ok(())
-            } else {
-                Err(TransactionError::OutsideTransaction { producer_id })
-            };
+        let is_open = self.transaction_start.is_some();
+        // An open transaction of another epoch waits for its marker.
+        if is_open && !(batch.transactional && self.epoch == batch.producer_epoch) {
+            return Err(TransactionError::OutsideTransaction { producer_id });
         }
+        let holds = |it: Confirmation| {
+            self.last_marker < it.asked_at && self.coordinator_epoch <= it.coordinator_epoch
+        };
         match confirmation {
             _ if !batch.transactional => Ok(()),
-            Some(confirmation) if self.last_marker < confirmation.asked_at => Ok(()),
+            Some(confirmation) if holds(confirmation) => Ok(()),
             Some(_) => Err(TransactionError::OutdatedConfirmation { producer_id }),
+            None if is_open => Ok(()),
             None => Err(TransactionError::Unconfirmed { producer_id }),
         }
     }
@@ -229,6 +243,13 @@ impl PendingProducers {
         known
             .unwrap_or(&unknown)
             .check_transaction(batch, confirmation)
+    }
+
+    /// Whether the batch at `offset` belongs to the open transaction of this producer.
+    pub(crate) fn is_open_at(&self, state: &ProducerState, producer_id: i64, offset: i64) -> bool {
+        let known = self.get(state, producer_id);
+        let start = known.and_then(|it| it.transaction_start);
+        start.is_some_and(|start| start <= offset)
     }
 
     /// Checks a marker that the coordinator wants to write. `raises_epoch` is true if each

@@ -35,7 +35,7 @@ fn check(
     batch: &SequencedBatch,
     asked_at: Option<i64>,
 ) -> Result<(), TransactionError> {
-    let confirmation = asked_at.map(|asked_at| Confirmation { asked_at });
+    let confirmation = asked_at.map(Confirmation::at);
     PendingProducers::default().check_transaction(state, batch, confirmation)
 }
 
@@ -62,6 +62,31 @@ fn a_transaction_begins_only_with_a_confirmation_that_no_marker_has_overtaken() 
     };
     assert_eq!(check(&state, &first, Some(11)), Err(outdated));
     assert_eq!(check(&state, &first, Some(12)), Ok(()));
+}
+
+#[test]
+fn a_coordinator_confirms_nothing_after_the_marker_of_its_successor() {
+    let mut state = state();
+    state.replay_marker(&marker(PRODUCER, 0, TransactionOutcome::Abort), 11);
+    let is_admitted = |coordinator_epoch| {
+        let confirmation = Confirmation {
+            asked_at: 12,
+            coordinator_epoch,
+        };
+        let pending = PendingProducers::default();
+        let checked = pending.check_transaction(&state, &batch(PRODUCER, 0), Some(confirmation));
+        checked.is_ok()
+    };
+    assert_eq!([2, 3, 4].map(is_admitted), [false, true, true]);
+}
+
+#[test]
+fn a_batch_that_was_checked_before_a_marker_does_not_join_the_next_transaction() {
+    let mut state = state();
+    state.replay_marker(&marker(PRODUCER, 0, TransactionOutcome::Abort), 11);
+    state.replay(&batch(PRODUCER, 0), 12);
+    assert!(check(&state, &batch(PRODUCER, 0), Some(11)).is_err());
+    assert_eq!(check(&state, &batch(PRODUCER, 0), Some(13)), Ok(()));
 }
 
 #[test]

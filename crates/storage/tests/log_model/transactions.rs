@@ -177,7 +177,7 @@ impl World {
             .producer(id, epoch, next_sequence)
             .transactional();
         let asked_at = self.log.view().log_end_offset();
-        let admission = Admission::Transaction(Confirmation { asked_at });
+        let admission = Admission::Transaction(Confirmation::at(asked_at));
         producer.next_sequence += self.append(batch, Some(transaction), admission);
         self.producers[slot] = producer;
     }
