@@ -12,7 +12,7 @@ impl Config {
             (
                 "log.write.caching",
                 true,
-                "each acknowledgement waits for an fsync, and acks=1 for the ISR; true undoes that",
+                "each acknowledgement waits for an fsync, and acks=1 means acks=all; true undoes that",
             ),
             (
                 "default.replication.factor",

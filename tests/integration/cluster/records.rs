@@ -13,7 +13,7 @@ use std::{
 
 use odradek_client::admin::topics::NewTopic;
 use odradek_harness::{broker::Broker, wait};
-use odradek_protocol::ErrorCode;
+use odradek_protocol::{ErrorCode, messages::produce::ProduceResponse};
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use tokio::task::JoinHandle;
 
@@ -25,7 +25,7 @@ use crate::{
     },
     raw::{
         fetch::{batches, fetch},
-        produce::{batch_of, produce},
+        produce::{VERSION, batch_of, produce, request},
         wire::Wire,
     },
 };
@@ -177,7 +177,7 @@ async fn a_cluster_whose_brokers_are_all_killed_at_once_comes_back_with_everythi
 /// The second broker stops cleanly: two brokers that are killed at once leave no majority that
 /// could remove them from the in-sync set.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_last_of_three_brokers_refuses_writes_to_all_and_serves_reads() {
+async fn the_last_of_three_brokers_acknowledges_nothing_and_serves_reads() {
     let mut cluster = Cluster::start();
     let topic = cluster.create_topic("alone").await;
     send_all(&cluster.producer(), "alone", None, &values("v", 10)).await;
@@ -194,6 +194,11 @@ async fn the_last_of_three_brokers_refuses_writes_to_all_and_serves_reads() {
         (refused.error_code != ErrorCode::NotLeaderOrFollower).then_some(refused)
     });
     assert_eq!(refused.error_code, ErrorCode::NotEnoughReplicas);
+    let mut to_leader = request(topic.id, 0, batch_of(1, 10));
+    to_leader.acks = 1;
+    let answer: ProduceResponse = wire.call(VERSION, &to_leader);
+    let code = answer.responses[0].partition_responses[0].error_code;
+    assert_eq!(code, ErrorCode::NotEnoughReplicas);
     let fetched = fetch(&mut wire, topic.id, 0, 0);
     let records = batches(&fetched).into_iter();
     let count: i32 = records.map(|batch| batch.header().record_count).sum();

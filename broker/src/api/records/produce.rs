@@ -83,9 +83,7 @@ pub(in crate::api) fn start(
         let mut response = ProduceResponse::default();
         response.responses.reserve_exact(topics.len());
         for topic in topics {
-            response
-                .responses
-                .push(topic.finish(&ctx, acks, deadline).await);
+            response.responses.push(topic.finish(&ctx, deadline).await);
         }
         if partitions(&response).any(|it| !it.error_code.is_error()) {
             in_flight.succeed();
@@ -262,6 +260,7 @@ struct StartedPartition {
 struct Enqueued {
     partition: Arc<Partition>,
     reply: AppendReply,
+    acks: RequiredAcks,
     /// Length of the record set.
     bytes: u64,
     /// Whether a transaction coordinator has just confirmed the partition for these records.
@@ -341,12 +340,7 @@ impl StartedTopic {
         first.is_some_and(|it| it.partition.topic_waits_for_disk())
     }
 
-    async fn finish(
-        self,
-        ctx: &RequestContext,
-        acks: Result<RequiredAcks, ErrorCode>,
-        deadline: Instant,
-    ) -> TopicProduceResponse {
+    async fn finish(self, ctx: &RequestContext, deadline: Instant) -> TopicProduceResponse {
         let mut partition_responses = Vec::with_capacity(self.partitions.len());
         for started in self.partitions {
             let gaps = &ctx.connection.sequence_gaps;
@@ -355,7 +349,7 @@ impl StartedTopic {
                     let partition = Arc::clone(&enqueued.partition);
                     // A duplicate or a refused batch has crossed the network too.
                     ctx.count_distance(partition.traffic(), Cause::Producer, "", enqueued.bytes);
-                    let mut appended = enqueued.finish(&ctx.traffic(), acks, deadline).await;
+                    let mut appended = enqueued.finish(&ctx.traffic(), deadline).await;
                     if let Some(span) = started.span {
                         excuse_gap(gaps, span, &partition, &mut appended);
                     }
@@ -423,10 +417,12 @@ fn enqueue(
     request.admission = admissions.of(&partition)?;
     request.has_epoch_per_transaction = ADDS_PARTITIONS_FROM <= api_version;
     let is_confirmed = matches!(request.admission, Admission::Transaction(_));
+    let acks = partition.required_acks(acks);
     let reply = partition.enqueue_append_with(request, acks, drains);
     Ok(Enqueued {
         partition,
         reply,
+        acks,
         bytes,
         is_confirmed,
     })
@@ -441,13 +437,8 @@ fn is_zstd(records: &Bytes) -> bool {
 impl Enqueued {
     /// Waits until the records are stored as `acks` requires. Counts them for their topic, and in
     /// `counters`.
-    async fn finish(
-        self,
-        counters: &[&Traffic],
-        acks: Result<RequiredAcks, ErrorCode>,
-        deadline: Instant,
-    ) -> Result<Appended, Refusal> {
-        let in_log = if acks != Ok(RequiredAcks::None) && self.partition.topic_waits_for_disk() {
+    async fn finish(self, counters: &[&Traffic], deadline: Instant) -> Result<Appended, Refusal> {
+        let in_log = if self.acks != RequiredAcks::None && self.partition.topic_waits_for_disk() {
             let waiting = timeout_at(deadline, self.reply);
             waiting.await.map_err(|_| ErrorCode::RequestTimedOut)?
         } else {
@@ -474,7 +465,7 @@ impl Enqueued {
             }
             self.partition.meter().count_produced(self.bytes);
         }
-        if acks == Ok(RequiredAcks::All)
+        if self.acks == RequiredAcks::All
             && let Some(committed) = self.partition.committed(&in_log)
         {
             match timeout_at(deadline, committed).await {
@@ -487,7 +478,7 @@ impl Enqueued {
                 Err(_) => return Err(ErrorCode::RequestTimedOut.into()),
             }
         }
-        if acks == Ok(RequiredAcks::Leader) {
+        if self.acks == RequiredAcks::Leader {
             wait_until_acknowledgeable(&self.partition, &in_log, deadline).await?;
         }
         Ok(appended)
@@ -584,6 +575,7 @@ mod tests {
         let partition = broker.partition("t", 0);
         let enqueued = Enqueued {
             reply: enqueue(&partition, records(&["a"])),
+            acks: RequiredAcks::All,
             partition: Arc::clone(&partition),
             bytes: 0,
             is_confirmed: false,
@@ -593,8 +585,7 @@ mod tests {
             until(|| partition.traffic().counts().messages_in == 1).await;
             broker.elect("t", 0, 2, &[2]);
         };
-        let acks = Ok(RequiredAcks::All);
-        let (answer, ()) = tokio::join!(enqueued.finish(&[], acks, deadline), depose);
+        let (answer, ()) = tokio::join!(enqueued.finish(&[], deadline), depose);
         let code = respond(0, answer).error_code;
         assert_eq!(code, ErrorCode::NotLeaderOrFollower);
     }
@@ -612,12 +603,13 @@ mod tests {
             request.admission = Admission::Transaction(Confirmation::at(0));
             let enqueued = Enqueued {
                 reply: partition.enqueue_append(request, RequiredAcks::Leader),
+                // The other replica never fetches, so there is no acknowledgement to wait for.
+                acks: RequiredAcks::None,
                 partition: Arc::clone(&partition),
                 bytes: 0,
                 is_confirmed: true,
             };
-            // The other replica never fetches, so there is no acknowledgement to wait for.
-            let answer = enqueued.finish(&[], Ok(RequiredAcks::None), deadline);
+            let answer = enqueued.finish(&[], deadline);
             assert_eq!(respond(0, answer.await).error_code, expected);
         }
     }

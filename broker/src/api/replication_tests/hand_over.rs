@@ -7,30 +7,33 @@ use super::{
     cluster::{ALL, Cluster},
     in_sync, produce_soon,
 };
-use crate::replica::test_support::{enqueue, records, until};
+use crate::replica::{
+    RequiredAcks,
+    test_support::{enqueue, records, until},
+};
 
 /// Lets `acks=1` be answered before the followers have the records.
 const WRITE_CACHING: &str = "log.write.caching=true";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn acks_1_waits_for_the_isr_unless_the_topic_has_write_caching() {
-    let cluster = Cluster::start("replica.lag.time.max.ms=3600000").await;
+async fn acks_1_counts_as_acks_all_unless_the_topic_has_write_caching() {
+    let cluster = Cluster::start("").await;
     let caching = ("write.caching", "true");
     let topics: [(_, &[_], _); 3] = [
-        ("default", &[], false),
-        ("caching", &[caching], true),
-        ("flushed", &[caching, ("flush.messages", "1")], false),
+        ("default", &[], RequiredAcks::All),
+        ("caching", &[caching], RequiredAcks::Leader),
+        (
+            "flushed",
+            &[caching, ("flush.messages", "1")],
+            RequiredAcks::All,
+        ),
     ];
-    for (topic, configs, is_early) in topics {
+    for (topic, configs, expected) in topics {
         cluster.create(topic, &ALL, configs).await;
         let leader = cluster.replica(1, topic);
         produce_soon(&leader, "a").await;
-        cluster.network.isolate(2, true);
-        let in_log = enqueue(&leader, records(&["b"])).await.unwrap().unwrap();
-        until(|| cluster.replica(3, topic).view().log_end_offset() == 2).await;
-        assert_eq!(leader.acknowledge_early(&in_log), is_early, "{topic}");
-        cluster.network.isolate(2, false);
-        until(|| leader.acknowledge_early(&in_log)).await;
+        assert_eq!(leader.required_acks(RequiredAcks::Leader), expected);
+        assert_eq!(leader.required_acks(RequiredAcks::None), RequiredAcks::None);
     }
 }
 

@@ -1,12 +1,14 @@
 //! The records that a leader acknowledges before their commit, with `acks=1`.
 //!
 //! **Invariants:**
-//! - Each in-sync replica has a record before it is acknowledged. Only a direct topic with write
-//!   caching gives that up, and not during a hand-over.
+//! - `acks=1` counts as `acks=all`, except on a direct topic with write caching.
+//! - During a hand-over, each in-sync replica has a record before it is acknowledged.
 //! - An acknowledgement notes its offset and then looks for a hand-over. A hand-over begins and
 //!   then reads the offsets. So at least one of the two sees the other.
 
 use std::{sync::atomic::Ordering::SeqCst, time::Duration};
+
+use odradek_replication::leader::RequiredAcks;
 
 use super::{Partition, PartitionServices, append_queue::InLog};
 
@@ -23,15 +25,23 @@ impl PartitionServices {
 }
 
 impl Partition {
+    /// The acknowledgement that a producer gets if it asks for `acks`.
+    pub(crate) fn required_acks(&self, acks: RequiredAcks) -> RequiredAcks {
+        // The followers of a relayed topic are always behind, so each failover would lose records.
+        let is_safe = || self.config().syncs_each_append() || self.is_relayed();
+        match acks {
+            RequiredAcks::Leader if is_safe() => RequiredAcks::All,
+            acks => acks,
+        }
+    }
+
     /// Call this before `records` are acknowledged without a commit. `false` means that the
     /// acknowledgement must wait for the ISR.
     pub(crate) fn acknowledge_early(&self, records: &InLog) -> bool {
         let end = records.appended.last_offset + 1;
         // Below `min.insync.replicas` there is no commit to wait for.
         let isr_has = || self.state(|it| it.leading().is_some_and(|it| it.isr_has_reached(end)));
-        // The followers of a relayed topic are always behind, so each failover would lose records.
-        let takes_risk = !self.config().syncs_each_append() && !self.is_relayed();
-        let may = || (takes_risk && !self.services.is_handing_over()) || isr_has();
+        let may = || !self.services.is_handing_over() || isr_has();
         if !may() {
             return false;
         }

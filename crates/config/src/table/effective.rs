@@ -392,9 +392,10 @@ const TOPICS: &[Key] = &[
         "min.insync.replicas",
         POSITIVE,
         None,
-        "The minimum number of in-sync replicas for a produce request with acks=all. With fewer, \
-         the request is refused. Unset, it is 2 for a partition with three or more replicas, and \
-         otherwise 1. Topic key: `min.insync.replicas`.",
+        "The minimum number of in-sync replicas for a produce request with acks=all, or with \
+         acks=1 unless the topic has write caching. With fewer, the request is refused. Unset, it \
+         is 2 for a partition with three or more replicas, and otherwise 1. Topic key: \
+         `min.insync.replicas`.",
     )
     .while_running(),
     key(
