@@ -3,8 +3,6 @@
 //! **Invariant:** the broker serves the APIs that it advertises. The dispatch calls [`is_served`],
 //! which uses the same table as the ApiVersions response.
 
-use std::sync::atomic::Ordering;
-
 use odradek_metadata::{MetadataImage, features};
 use odradek_protocol::{
     ApiKey, BrokerId, ErrorCode, VersionRange,
@@ -73,9 +71,6 @@ pub(crate) async fn handle(
             error_code: ErrorCode::InvalidRequest,
             ..Default::default()
         };
-    }
-    if 3 <= ctx.api_version {
-        ctx.connection.names_software.store(true, Ordering::Relaxed);
     }
     let me = &ctx.services.identity;
     if let Err(error_code) = check_receiver(&request, &me.cluster_id, me.node_id) {

@@ -298,8 +298,6 @@ pub(crate) struct ConnectionInfo {
     pub(crate) transactional_produces: Turns,
     /// Keeps delayed writes of an aborted transaction out of the next one.
     pub(super) signs_of_life: Mutex<SignsOfLife>,
-    /// Whether the client has named its software in ApiVersions (KIP-511).
-    pub(super) names_software: AtomicBool,
     /// The connection's batches that are in flight, or that were refused and will be retried.
     pub(super) sequence_gaps: SequenceGaps,
     /// Set by the first produce to a relayed topic.
@@ -351,7 +349,6 @@ impl ConnectionInfo {
             inbound: OnceLock::new(),
             transactional_produces: Turns::default(),
             signs_of_life: Mutex::new(SignsOfLife::new(opened_at)),
-            names_software: AtomicBool::new(false),
             sequence_gaps: SequenceGaps::default(),
             saturation: OnceLock::new(),
             has_waiting_request: AtomicBool::new(false),

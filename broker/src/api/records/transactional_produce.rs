@@ -5,15 +5,11 @@
 //! records stay in order. If the transaction is already open in every partition of a request, the
 //! coordinator is not asked and nothing waits.
 //!
-//! In the older protocol, a batch must also come on a connection that has shown a
-//! [sign of life](odradek_coordinator::signs_of_life) since the producer's last abort in its
-//! partition. A leader does not know the aborts before its election, so that counts as one.
+//! In the older protocol, a producer that has aborted and uses a newer connection may have left
+//! batches on this one, which must then show a [sign of life](odradek_coordinator::signs_of_life).
+//! A leader does not know the aborts before its election, so that counts as one.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use odradek_coordinator::{
     latest::digest,
@@ -37,8 +33,6 @@ use crate::{
 pub(super) const ADDS_PARTITIONS_FROM: i16 = 12;
 /// From this version on clients know `TransactionAbortable`.
 const ABORTABLE_FROM: i16 = 11;
-/// The last version that KafkaJS knows.
-const KAFKAJS_VERSION_MAX: i16 = 7;
 /// From this version on, topics are named by id (KIP-516).
 const TOPIC_IDS_FROM: i16 = 13;
 
@@ -64,7 +58,7 @@ impl Admissions {
     /// Refuses the batches that may belong to an aborted transaction. Call it in the order of the
     /// connection's requests.
     fn without_delayed(mut self, ctx: &RequestContext, batches: Vec<Batch>) -> Self {
-        if !needs_sign_of_life(ctx) {
+        if ADDS_PARTITIONS_FROM <= ctx.api_version {
             return self;
         }
         let writer = ctx.services.transactions.marker_writer();
@@ -75,7 +69,8 @@ impl Admissions {
         for batch in batches {
             let write = batch.write();
             let aborted_at = writer.aborted_at(&batch.partition, batch.producer);
-            let since = aborted_at.max(batch.log.elected_at());
+            let left_at = writer.replaced_at(ctx.connection.order(), batch.producer.id);
+            let since = left_at.min(aborted_at.max(batch.log.elected_at()));
             // With a confirmation, the log refuses the batch if a marker overtakes this check.
             let open = Admission::Transaction(Confirmation::at(batch.asked_at));
             let admission = self.0.entry(batch.partition).or_insert(Ok(open));
@@ -85,15 +80,6 @@ impl Admissions {
         }
         self
     }
-}
-
-/// KafkaJS partitions its records anew for a retry, which can lose some. So a client that may be
-/// KafkaJS is not asked. It has one batch in flight, and gives the sequence numbers of a failed one
-/// to the next. So the log refuses the second of the two, and that transaction cannot go on.
-fn needs_sign_of_life(ctx: &RequestContext) -> bool {
-    let may_be_kafkajs = ctx.api_version <= KAFKAJS_VERSION_MAX
-        && !ctx.connection.names_software.load(Ordering::Relaxed);
-    ctx.api_version < ADDS_PARTITIONS_FROM && !may_be_kafkajs
 }
 
 /// A transactional batch for a partition that this broker leads.

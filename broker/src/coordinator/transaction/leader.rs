@@ -130,6 +130,8 @@ pub(crate) struct MarkerWriter {
     pub(super) aborts: Arc<Mutex<Latest<Instant>>>,
     /// The newest connection that has brought a marker, by partition and producer id.
     pub(super) senders: Arc<Mutex<Latest<Connection>>>,
+    /// The newest connection that has brought a batch of the older protocol, by producer id.
+    pub(super) producers: Arc<Mutex<Latest<Connection>>>,
 }
 
 /// The markers that are in a log, and were not committed in time, by partition and producer id.
@@ -170,6 +172,14 @@ impl MarkerWriter {
         self.aborts
             .lock()
             .get((partition, producer.id, producer.epoch))
+    }
+
+    /// Notes that a producer writes on `connection`. Returns when it opened a newer one, if it has.
+    pub(crate) fn replaced_at(&self, connection: Connection, producer_id: i64) -> Option<Instant> {
+        let mut producers = self.producers.lock();
+        producers.note(producer_id, connection);
+        let newer = producers.get(producer_id).filter(|it| connection < *it);
+        newer.map(|it| it.opened_at)
     }
 
     fn begin_in_order(

@@ -136,6 +136,7 @@ impl Transactions {
                 overdue: Arc::default(),
                 aborts: Arc::default(),
                 senders: Arc::default(),
+                producers: Arc::default(),
             },
             peers: BrokerConnections::new(
                 dialler,

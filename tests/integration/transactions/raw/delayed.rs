@@ -5,7 +5,6 @@ use odradek_protocol::{
     ErrorCode, Message, Uuid,
     messages::{
         add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse},
-        api_versions::{ApiVersionsRequest, ApiVersionsResponse},
         create_topics::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse},
         find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse},
         metadata::{MetadataRequest, MetadataResponse},
@@ -101,9 +100,7 @@ async fn a_delayed_commit_or_abort_does_not_end_the_next_transaction() {
         producer.wait_until_complete();
 
         assert_eq!(producer.add("t", 0), ErrorCode::None);
-        wait::until("the batch is written", || {
-            (producer.produce(9, "t", id, 1) == ErrorCode::None).then_some(())
-        });
+        assert_eq!(producer.produce(9, "t", id, 1), ErrorCode::None);
         arrives_late(abandoned, &producer.end_request(committed));
         assert_eq!(producer.describe().transaction_state, "Ongoing");
         assert_eq!(producer.end(3, !committed).error_code, ErrorCode::None);
@@ -165,10 +162,9 @@ async fn delayed_batches_of_an_aborted_transaction_do_not_join_the_next_one() {
     let mut abandoned = producer.on(connect(&broker));
     assert_eq!(producer.add("t", 0), ErrorCode::None);
     producer.abort_and_go_on();
-    assert_eq!(abandoned.produce(9, "t", id, 0), SEND_AGAIN);
-
     let mut new = producer.on(connect(&broker));
     assert_eq!(new.produce(9, "t", id, 0), ErrorCode::None);
+    assert_eq!(abandoned.produce(9, "t", id, 0), SEND_AGAIN);
     // This one was in flight behind the first, and has the expected sequence number.
     assert_eq!(abandoned.produce(9, "t", id, 1), SEND_AGAIN);
     assert_eq!(producer.end(3, true).error_code, ErrorCode::None);
@@ -177,34 +173,27 @@ async fn delayed_batches_of_an_aborted_transaction_do_not_join_the_next_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_abort_costs_one_retry_on_an_old_connection_and_a_commit_none() {
-    let (_broker, id, mut producer) = start(&[]).await;
-    assert_eq!(producer.add("t", 0), ErrorCode::None);
-    for sequence in [0, 2] {
-        producer.abort_and_go_on();
-        assert_eq!(producer.produce(9, "t", id, sequence), SEND_AGAIN);
-        assert_eq!(producer.produce(9, "t", id, sequence), ErrorCode::None);
-        assert_eq!(producer.produce(9, "t", id, sequence + 1), ErrorCode::None);
-    }
-    assert_eq!(producer.end(3, true).error_code, ErrorCode::None);
-    producer.wait_until_complete();
-    assert_eq!(producer.add("t", 0), ErrorCode::None);
-    assert_eq!(producer.produce(9, "t", id, 4), ErrorCode::None);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn only_a_client_that_may_be_kafkajs_is_not_asked_to_retry() {
-    let (_broker, id, mut producer) = start(&[]).await;
+async fn a_delayed_batch_that_comes_first_stops_the_next_transaction() {
+    let (broker, id, mut producer) = start(&[]).await;
+    let mut abandoned = producer.on(connect(&broker));
     assert_eq!(producer.add("t", 0), ErrorCode::None);
     producer.abort_and_go_on();
-    assert_eq!(producer.produce(7, "t", id, 0), ErrorCode::None);
-    let request = ApiVersionsRequest {
-        client_software_name: "librdkafka".to_owned(),
-        client_software_version: "2.0.2".to_owned(),
-        ..Default::default()
-    };
-    let _: ApiVersionsResponse = producer.wire.call(3, &request);
-    assert_eq!(producer.produce(7, "t", id, 1), SEND_AGAIN);
+    assert_eq!(abandoned.produce(9, "t", id, 0), ErrorCode::None);
+    let mut new = producer.on(connect(&broker));
+    let refused = new.produce_value(9, "t", id, 0, b"other");
+    assert_eq!(refused, ErrorCode::OutOfOrderSequenceNumber);
+}
+
+/// librdkafka's `abort_transaction` waits until the transaction's timeout for a batch that gets a
+/// retriable error meanwhile.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_abort_costs_a_producer_that_keeps_its_connection_no_retry() {
+    let (_broker, id, mut producer) = start(&[]).await;
+    assert_eq!(producer.add("t", 0), ErrorCode::None);
+    for sequence in 0..2 {
+        producer.abort_and_go_on();
+        assert_eq!(producer.produce(9, "t", id, sequence), ErrorCode::None);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -86,12 +86,23 @@ impl Producer {
 
     /// Sends one record in the given version of Produce.
     fn produce(&mut self, version: i16, topic: &str, id: Uuid, sequence: i32) -> ErrorCode {
+        self.produce_value(version, topic, id, sequence, b"x")
+    }
+
+    fn produce_value(
+        &mut self,
+        version: i16,
+        topic: &str,
+        id: Uuid,
+        sequence: i32,
+        value: &[u8],
+    ) -> ErrorCode {
         // With an old timestamp the metrics count an open transaction as late.
         let an_hour_ago = raw::produce::now_ms() - 3_600_000;
         let batch = BatchBuilder::new()
             .producer(self.id, self.epoch, sequence)
             .transactional()
-            .record(an_hour_ago, None, Some(b"x"));
+            .record(an_hour_ago, None, Some(value));
         let mut request = raw::produce::request(id, 0, batch.build().to_bytes());
         request.transactional_id = Some(self.transactional_id.to_owned());
         topic.clone_into(&mut request.topic_data[0].name);
