@@ -7,6 +7,7 @@ use odradek_harness::s3_proxy::{
     Fault,
     Request::{ReadRelay, WriteRelay},
 };
+use odradek_protocol::ErrorCode;
 
 use super::{
     load::committed,
@@ -52,15 +53,22 @@ fn a_record_with_acks_1_survives_the_death_of_its_leader() {
 }
 
 #[test]
-fn acks_1_is_answered_below_the_min_isr_when_the_remaining_follower_has_the_record() {
+fn acks_1_counts_as_acks_all_even_with_write_caching() {
     let mut zones = Zones::relaying(&[]);
-    let leader = zones.broker(1);
-    config::set(leader, config::TOPIC, "t", "min.insync.replicas", "3");
-    assert!(zones.broker_mut(3).stop().success());
+    for (key, value) in [("write.caching", "true"), ("min.insync.replicas", "3")] {
+        config::set(zones.broker(1), config::TOPIC, "t", key, value);
+    }
     let delay = Fault::Slow(Duration::from_millis(200));
     zones.store.inject(&[WriteRelay, ReadRelay], delay);
     zones.write_with_acks("t", "kept", 1);
     assert_eq!(zones.log(2, "t", 0), zones.log(1, "t", 0));
+
+    assert!(zones.broker_mut(3).stop().success());
+    zones
+        .broker(1)
+        .wait_for_line("too few replicas are in sync");
+    let (code, _) = zones.try_write("t", "refused", 1);
+    assert_eq!(code, ErrorCode::NotEnoughReplicas);
 }
 
 #[test]

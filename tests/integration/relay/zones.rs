@@ -188,6 +188,13 @@ impl Zones {
 
     /// Returns the offset. The only allowed error is that a new leader does not lead yet.
     pub(super) fn write_with_acks(&self, topic: &str, value: &str, acks: i16) -> i64 {
+        let (code, offset) = self.try_write(topic, value, acks);
+        assert_eq!(code, ErrorCode::None);
+        offset
+    }
+
+    /// Returns the first answer of a broker that leads, with the offset.
+    pub(super) fn try_write(&self, topic: &str, value: &str, acks: i16) -> (ErrorCode, i64) {
         wait::until("the leader leads", || {
             let mut wire = Wire::connect(self.broker(self.leader(topic)));
             let request = ProduceRequest {
@@ -197,10 +204,8 @@ impl Zones {
             };
             let response: ProduceResponse = wire.call(VERSION, &request);
             let partition = &response.responses[0].partition_responses[0];
-            (partition.error_code != ErrorCode::NotLeaderOrFollower).then(|| {
-                assert_eq!(partition.error_code, ErrorCode::None);
-                partition.base_offset
-            })
+            let code = partition.error_code;
+            (code != ErrorCode::NotLeaderOrFollower).then_some((code, partition.base_offset))
         })
     }
 
