@@ -40,6 +40,11 @@ fn assert_yields(world: &World, yields: bool, case: &Value) {
 async fn check(list: &str, yields: bool, spec: Value) {
     let world = beside(list, json!({ "spec": spec }), |_| {}).await;
     assert_yields(&world, yields, &spec);
+    if yields {
+        world.server.delete(&format!("/apis/{list}/theirs"));
+        world.settle().await;
+        assert_yields(&world, false, &spec);
+    }
 }
 
 fn label(key: &str, value: &str) -> Value {

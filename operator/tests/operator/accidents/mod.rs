@@ -370,8 +370,11 @@ async fn every_kind_and_object_of_the_operator_has_a_row() {
     let has_row = |begin: &str| rows.values().any(|(object, _)| object.starts_with(begin));
 
     // The API server of the tests refuses each request that these roles do not allow.
+    // `plugin_policies` has the accidents of policies, which need a cluster without its own.
     let lists = ROLES
-        .lines()
+        .split("{{- define ")
+        .filter(|it| !it.starts_with("\"operator.rules.policies\""))
+        .flat_map(str::lines)
         .filter_map(|it| it.trim().strip_prefix("resources: ["));
     for resource in lists.flat_map(|it| it.split(", ")) {
         let kind = resource.split(['/', ']']).next().unwrap();
