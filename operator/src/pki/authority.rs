@@ -1,4 +1,4 @@
-//! The private CA of one cluster. All keys are ECDSA P-256.
+//! The private CA of one cluster.
 //!
 //! Invariant: peers on both sides of a renewal of the CA accept each other. The old
 //! CA signs the new one (a cross-certificate, RFC 5280 section 3.2), each new certificate
@@ -11,7 +11,7 @@ use k8s_openapi::jiff::Timestamp;
 use odradek_client::Secret;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, Error, ExtendedKeyUsagePurpose,
-    IsCa, Issuer, KeyPair, KeyUsagePurpose, SerialNumber, date_time_ymd,
+    IsCa, Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SerialNumber, date_time_ymd,
 };
 use serde::{Deserialize, Serialize};
 
@@ -78,8 +78,12 @@ pub struct Authority(pub Identity);
 impl Authority {
     /// A new CA that nobody trusts yet.
     pub fn new(now: Timestamp) -> Result<Self, Error> {
-        let key = KeyPair::generate()?;
-        let certificate = authority_parameters(&key, now).self_signed(&key)?.pem();
+        Self::with_key(&new_key()?, now)
+    }
+
+    /// Like [`Self::new`], with a given key.
+    pub fn with_key(key: &KeyPair, now: Timestamp) -> Result<Self, Error> {
+        let certificate = authority_parameters(key, now).self_signed(key)?.pem();
         Ok(Self(Identity {
             key: key.serialize_pem().into(),
             chain: certificate.clone(),
@@ -123,7 +127,7 @@ impl Authority {
             }
         };
         parameters.insert_extended_key_usage(ExtendedKeyUsagePurpose::ClientAuth);
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         let mut chain = parameters.signed_by(&key, &self.issuer(now)?)?.pem();
         chain.extend(self.cross_certificates());
         Ok(Identity {
@@ -160,6 +164,12 @@ impl Authority {
         let key = KeyPair::from_pem(self.0.key.reveal())?;
         Ok(Issuer::new(authority_parameters(&key, now), key))
     }
+}
+
+/// A key for ECDSA P-256. The default of rcgen, P-384, is much slower in ring, and each handshake
+/// of a broker and each reconciliation would pay for that.
+pub(super) fn new_key() -> Result<KeyPair, Error> {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
 }
 
 /// The ids of the cluster CAs in PEM text, in their order. Other certificates are left out.

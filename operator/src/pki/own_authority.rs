@@ -7,7 +7,7 @@
 use std::{sync::Arc, time::Duration};
 
 use k8s_openapi::jiff::Timestamp;
-use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, Issuer, KeyIdMethod, KeyPair};
+use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, Issuer, KeyIdMethod};
 use rustls::{
     RootCertStore, SignatureScheme,
     client::verify_server_cert_signed_by_trust_anchor,
@@ -20,7 +20,7 @@ use serde_json::Value;
 use x509_cert::der::{self, Any, Decode, Encode, Tag};
 
 use super::{
-    authority::{Identity, leaf_parameters, own_name},
+    authority::{Identity, leaf_parameters, new_key, own_name},
     renewal::{BUNDLE, CHAIN, KEY},
     x509::{self, Certificate},
 };
@@ -157,7 +157,7 @@ impl OwnAuthority {
             Some(id) => issuer.key_identifier_method = KeyIdMethod::PreSpecified(id),
             None => parameters.use_authority_key_identifier_extension = false,
         }
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         let draft = parameters.signed_by(&key, &Issuer::new(issuer, &key))?;
         let leaf = self.sign(draft.der(), signer)?;
         verify(&leaf, intermediates, root, now)?;

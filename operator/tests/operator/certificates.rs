@@ -14,6 +14,7 @@ use odradek_security::{
     distinguished_name,
     tls::{TlsSettings, server::ClientAuth},
 };
+use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384};
 use rustls::{ClientConnection, Connection, ServerConnection};
 use serde_json::json;
 
@@ -70,6 +71,23 @@ fn peers_accept_each_other_across_two_renewals_of_the_authority_but_not_three() 
                 client.abs_diff(server) < 3,
                 "{client} to {server}: {result:?}"
             );
+        }
+    }
+}
+
+#[test]
+fn a_stored_p384_authority_issues_p256_keys_and_hands_over_to_a_p256_authority() {
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).unwrap();
+    let stored = Authority::with_key(&key, Timestamp::now()).unwrap();
+    let next = stored.successor(Timestamp::now()).unwrap();
+    let peers = [broker(&stored), broker(&next)];
+    for identity in peers.iter().chain([&next.0]) {
+        let key = KeyPair::from_pem(identity.key.reveal()).unwrap();
+        assert_eq!(key.algorithm(), &PKCS_ECDSA_P256_SHA256);
+    }
+    for client in &peers {
+        for server in &peers {
+            assert_eq!(handshake(client, server).unwrap(), BROKERS_SUBJECT);
         }
     }
 }
