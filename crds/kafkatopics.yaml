@@ -98,8 +98,8 @@ spec:
                 type: array
               minInSyncReplicas:
                 description: |-
-                  Replicas that must have a record before it is acknowledged with `acks=all`. The default
-                  comes from the cluster's `topicDefaults`.
+                  Replicas that must have a record before it is acknowledged with `acks=all`, or with `acks=1`
+                  unless the topic has write caching. The default comes from the cluster's `topicDefaults`.
                 format: int32
                 maximum: 9.0
                 minimum: 1.0

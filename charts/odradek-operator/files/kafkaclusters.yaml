@@ -2012,8 +2012,9 @@ spec:
                 properties:
                   minInSyncReplicas:
                     description: |-
-                      Replicas that must have a record before it is acknowledged with `acks=all`. The default is
-                      `replicationFactor` minus 1, but at least 2 for a topic with three or more replicas.
+                      Replicas that must have a record before it is acknowledged with `acks=all`, or with `acks=1`
+                      unless the topic has write caching. The default is `replicationFactor` minus 1, but at least
+                      2 for a topic with three or more replicas.
                     format: int32
                     maximum: 9.0
                     minimum: 1.0

@@ -334,8 +334,9 @@ pub struct TopicDefaults {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 9))]
     pub replication_factor: Option<i32>,
-    /// Replicas that must have a record before it is acknowledged with `acks=all`. The default is
-    /// `replicationFactor` minus 1, but at least 2 for a topic with three or more replicas.
+    /// Replicas that must have a record before it is acknowledged with `acks=all`, or with `acks=1`
+    /// unless the topic has write caching. The default is `replicationFactor` minus 1, but at least
+    /// 2 for a topic with three or more replicas.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 9))]
     pub min_in_sync_replicas: Option<i32>,

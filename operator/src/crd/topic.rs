@@ -138,8 +138,8 @@ pub struct KafkaTopicSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 9))]
     pub replication_factor: Option<i32>,
-    /// Replicas that must have a record before it is acknowledged with `acks=all`. The default
-    /// comes from the cluster's `topicDefaults`.
+    /// Replicas that must have a record before it is acknowledged with `acks=all`, or with `acks=1`
+    /// unless the topic has write caching. The default comes from the cluster's `topicDefaults`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 9))]
     pub min_in_sync_replicas: Option<i32>,

@@ -77,8 +77,8 @@ fn no_spare_replica(numbers: TopicNumbers, brokers: i32) -> Option<Warning> {
     let factor = numbers.replication_factor.unwrap_or_else(|| brokers.min(3));
     let message = format!(
         "new topics get {factor} replicas and min.insync.replicas={least}, so every restart of a \
-         broker stops producers with acks=all: raise default.replication.factor, or lower \
-         min.insync.replicas"
+         broker stops producers with acks=all, and with acks=1 unless the topic has write caching: \
+         raise default.replication.factor, or lower min.insync.replicas"
     );
     (1 < least && factor <= least).then(|| Warning::new("NoSpareReplica", message))
 }

@@ -149,8 +149,8 @@ fn no_spare_replica(declared: &Declared, topic: &Topic, existing: &Existing) -> 
     (1 < replicas && replicas <= least).then(|| {
         let message = format!(
             "the topic has {replicas} replicas and {verb} {MIN_IN_SYNC}={least}, so every restart \
-             of one of its brokers stops producers with acks=all: set spec.replicationFactor to \
-             {}, or spec.minInSyncReplicas to {}",
+             of one of its brokers stops producers with acks=all, and with acks=1 unless it has \
+             write caching: set spec.replicationFactor to {}, or spec.minInSyncReplicas to {}",
             least + 1,
             replicas - 1
         );

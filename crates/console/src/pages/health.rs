@@ -154,7 +154,8 @@ pub(super) fn of_cluster(cluster: &ClusterStatus, sees: Sees<'_>) -> Vec<Finding
             under_min_isr,
             Tone::Bad,
             "below min.insync.replicas",
-            "Writes with acks=all are refused there.",
+            "Writes with acks=all are refused there, and with acks=1 unless the topic has write \
+             caching.",
         ),
         (
             Trouble::UnderReplicated,
