@@ -8,7 +8,7 @@ use std::{
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, DnType, IsCa, Issuer,
-    KeyIdMethod, KeyPair, RevokedCertParams, SerialNumber,
+    KeyIdMethod, KeyPair, PKCS_ECDSA_P256_SHA256, RevokedCertParams, SerialNumber,
 };
 use tempfile::TempDir;
 
@@ -25,7 +25,7 @@ impl Authority {
     /// # Panics
     /// When there is no temporary directory.
     pub fn new() -> Self {
-        let key = KeyPair::generate().expect("a key can be made");
+        let key = new_key();
         let mut parameters = CertificateParams::default();
         parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         parameters
@@ -57,7 +57,7 @@ impl Authority {
     /// # Panics
     /// When the certificate cannot be made.
     pub fn issue_until(&self, name: &str, year: i32) -> String {
-        let key = KeyPair::generate().expect("a key can be made");
+        let key = new_key();
         let hosts = ["127.0.0.1".to_owned(), "localhost".to_owned()];
         let mut parameters = CertificateParams::new(hosts).expect("these are hosts");
         parameters.distinguished_name = rcgen::DistinguishedName::new();
@@ -125,4 +125,9 @@ impl Default for Authority {
     fn default() -> Self {
         Self::new()
     }
+}
+
+/// P-256 is much faster than rcgen's default, P-384.
+fn new_key() -> KeyPair {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).expect("a key can be made")
 }

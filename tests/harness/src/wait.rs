@@ -14,23 +14,18 @@ pub const PATIENCE: Duration = Duration::from_mins(1);
 /// # Panics
 /// When [`PATIENCE`] is over; the message names `what`.
 pub fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+    let begin = Instant::now();
     loop {
         if let Some(value) = condition() {
             return value;
         }
-        assert!(
-            Instant::now() < deadline,
-            "waited {PATIENCE:?} in vain for: {what}"
-        );
-        thread::sleep(Duration::from_millis(2));
+        let waited = begin.elapsed();
+        assert!(waited < PATIENCE, "waited {PATIENCE:?} in vain for: {what}");
+        pause_after(waited);
     }
 }
 
 /// Like [`until`], with errors instead of panics. `what` is the condition as a sentence.
-///
-/// The pauses grow from 1 ms to 10 ms. So a short wait is measured exactly, and a long wait takes
-/// little CPU time from the brokers.
 pub fn try_until(
     what: &str,
     limit: Duration,
@@ -40,9 +35,15 @@ pub fn try_until(
     while !is_met()? {
         let waited = begin.elapsed();
         anyhow::ensure!(waited < limit, "waited {limit:?} until {what}");
-        thread::sleep((waited / 50).clamp(Duration::from_millis(1), Duration::from_millis(10)));
+        pause_after(waited);
     }
     Ok(())
+}
+
+/// The pauses grow from 1 ms to 10 ms. So a short wait is measured exactly, and a long wait takes
+/// little CPU time from the brokers.
+fn pause_after(waited: Duration) {
+    thread::sleep((waited / 50).clamp(Duration::from_millis(1), Duration::from_millis(10)));
 }
 
 /// Runs `work` on another thread. Returns `None` if it panics or takes longer than `limit`; the
