@@ -73,4 +73,8 @@ need_for_image() {
 build_lean() {
     export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
     export CARGO_PROFILE_DEV_DEBUG="${CARGO_PROFILE_DEV_DEBUG:-0}"
+    # Several codegen units take more CPU time, which pays only with idle cores or incremental data.
+    if [ "$CARGO_INCREMENTAL" = 0 ]; then
+        export CARGO_PROFILE_DEV_CODEGEN_UNITS="${CARGO_PROFILE_DEV_CODEGEN_UNITS:-$((($(nproc) + 1) / 2))}"
+    fi
 }
