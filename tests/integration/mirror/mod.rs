@@ -16,6 +16,7 @@ mod tool;
 
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use odradek_client::{
     Address, Admin, ClientConfig,
     admin::mirrors::{MirrorSpec, MirrorState, MirrorStatus, Promotion},
@@ -24,12 +25,15 @@ use odradek_harness::{
     broker::{Broker, Setup},
     wait::{self, PATIENCE},
 };
-use odradek_protocol::{ErrorCode, records::RecordBatch};
+use odradek_protocol::{
+    ErrorCode, messages::produce::PartitionProduceResponse, records::RecordBatch,
+};
 
 use crate::{
     librdkafka::client::{topic_id, watermarks},
     raw::{
         fetch::{batches, fetch},
+        produce::produce,
         wire::Wire,
     },
 };
@@ -148,6 +152,23 @@ pub(crate) async fn status_when(
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
+}
+
+/// Produces to the first partition of a topic. A mirror raises leader epochs in the background,
+/// which refuses the appends in progress. Like any client, this sends such a batch again.
+fn produce_to(
+    broker: &Broker,
+    topic: &str,
+    batch: &Bytes,
+) -> Result<i64, PartitionProduceResponse> {
+    let mut wire = Wire::connect(broker);
+    let id = topic_id(&mut wire, topic);
+    wait::until("an answer of the leader", || {
+        match produce(&mut wire, id, 0, batch.clone()) {
+            Err(it) if it.error_code == ErrorCode::NotLeaderOrFollower => None,
+            answer => Some(answer),
+        }
+    })
 }
 
 /// The batches of a partition from its log start to its high watermark.

@@ -12,16 +12,11 @@ use odradek_harness::{
 use odradek_protocol::ErrorCode;
 use rdkafka::producer::Producer;
 
-use super::{NAME, Pair, admin, setup, status_when};
+use super::{NAME, Pair, admin, produce_to, setup, status_when};
 use crate::{
     bucket::{append, numbers},
-    librdkafka::client::{
-        create_topic, delete_topic, producer, read_to_end, send_all, topic_id, values,
-    },
-    raw::{
-        produce::{batch_of, produce},
-        wire::Wire,
-    },
+    librdkafka::client::{create_topic, delete_topic, producer, read_to_end, send_all, values},
+    raw::produce::batch_of,
 };
 
 async fn mirrored() -> Pair {
@@ -41,9 +36,7 @@ pub(super) fn turned(Pair { source, target }: Pair) -> Pair {
 }
 
 fn write(broker: &Broker, topic: &str) -> Result<i64, ErrorCode> {
-    let mut wire = Wire::connect(broker);
-    let id = topic_id(&mut wire, topic);
-    produce(&mut wire, id, 0, batch_of(1, 1)).map_err(|it| it.error_code)
+    produce_to(broker, topic, &batch_of(1, 1)).map_err(|it| it.error_code)
 }
 
 /// Waits for a problem or a blocker of a topic, and returns its message.
@@ -156,7 +149,11 @@ async fn two_clusters_switch_back_and_forth_with_equal_logs() {
     for numbers in [3..5, 5..5, 5..7] {
         pair.promote_as(&["t"], Promotion::Fenced).await;
         pair = turned(pair);
-        assert_eq!(write(&pair.target, "t"), Err(ErrorCode::PolicyViolation));
+        wait::until("the fenced topic is a copy, and has taken no write", || {
+            let refusal = produce_to(&pair.target, "t", &batch_of(1, 1)).unwrap_err();
+            assert_eq!(refusal.error_code, ErrorCode::PolicyViolation);
+            refusal.error_message?.find("odradek mirror promote")
+        });
         append(&pair.source, "t", numbers);
         pair.wait_in_sync("t").await;
         pair.assert_same_log("t", 0);

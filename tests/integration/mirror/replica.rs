@@ -16,18 +16,14 @@ use odradek_protocol::{
 };
 use rdkafka::producer::{FutureProducer, Producer};
 
-use super::{Pair, admin, log, setup};
+use super::{Pair, admin, log, produce_to, setup};
 use crate::{
     bucket::{Bucket, TIERED, append, cluster_id, numbers, wait_for_backup, wait_until_tiered},
     librdkafka::{
         client::{create_topic, producer, read_to_end, send_all, topic_id, values, watermarks},
         closable::Closable,
     },
-    raw::{
-        self,
-        produce::{now_ms, produce},
-        wire::Wire,
-    },
+    raw::{self, produce::now_ms, wire::Wire},
     records::list_offsets::look_up,
     storage::retention::{arrivals, replay, wait_for_checks},
 };
@@ -36,9 +32,7 @@ use crate::{
 fn send(broker: &Broker, sequence: i32) -> Result<i64, PartitionProduceResponse> {
     let batch = BatchBuilder::new().producer(0, 0, sequence);
     let batch = (0..3).fold(batch, |it, _| it.record(now_ms(), None, Some(b"x")));
-    let mut wire = Wire::connect(broker);
-    let id = topic_id(&mut wire, "t");
-    produce(&mut wire, id, 0, batch.build().to_bytes())
+    produce_to(broker, "t", &batch.build().to_bytes())
 }
 
 async fn delete_below(broker: &Broker, offset: i64) -> bool {
