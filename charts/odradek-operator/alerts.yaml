@@ -277,7 +277,7 @@ groups:
         for: 45s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} leads partitions that refuse acks=all."
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} leads partitions that refuse acks=all, and by default acks=1."
       - alert: OdradekConnectionsRefused
         expr: max by (namespace, pod, reason) (changes(odradek_connections_refused_total{container="broker", reason!="connection_creation_rate"}[3m])) > 1
         for: 15s

@@ -253,7 +253,8 @@ fn tell_of_shortage(short: &[Short]) {
         tracing::warn!(
             partitions = short.len(),
             first = %format_args!("{}-{index}", topic.name),
-            "too few replicas are in sync: writes with acks=all are refused"
+            "too few replicas are in sync: writes with acks=all are refused, and by default those \
+             with acks=1"
         );
     }
 }

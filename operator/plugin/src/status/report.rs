@@ -209,7 +209,9 @@ impl Trouble {
     fn text(self) -> &'static str {
         match self {
             Self::Offline => "Without a leader",
-            Self::UnderMinIsr => "Below min.insync.replicas, so acks=all fails",
+            Self::UnderMinIsr => {
+                "Below min.insync.replicas, so acks=all fails, and by default acks=1"
+            }
             Self::UnderReplicated => "With a replica that is not in sync",
             Self::OtherLeader => "In sync, but not with the preferred leader",
         }

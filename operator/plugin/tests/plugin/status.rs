@@ -83,7 +83,7 @@ fn each_kind_of_trouble_has_a_sentence_and_replicas_show_their_lag() {
         "1 replica behind by 2.5 MB\n",
         "No active controller answers",
         "Without a leader: 1 of 4 partitions (orders-0)\n",
-        "so acks=all fails: 1 of 4 partitions (orders-1)\n",
+        "so acks=all fails, and by default acks=1: 1 of 4 partitions (orders-1)\n",
         "that is not in sync: 1 of 4 partitions (orders-2)\n",
         "not with the preferred leader: 1 of 4 partitions (orders-3)\n",
         "The lag of consumer groups is unknown: no coordinator\n",

@@ -72,7 +72,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, namespace: kafka, pod: demo-broker-0}
             exp_annotations:
-              summary: kafka/demo-broker-0 leads partitions that refuse acks=all.
+              summary: kafka/demo-broker-0 leads partitions that refuse acks=all, and by default acks=1.
   - interval: 1m
     input_series:
       - series: odradek_storage_produces_refused{namespace="kafka",pod="demo-broker-0",container="broker"}
