@@ -36,6 +36,8 @@ pub struct Broker {
     log_dir: PathBuf,
     /// The time of the last process start.
     began: Instant,
+    /// The length of the log at that time.
+    printed_before: usize,
     start_to_ready: Duration,
     /// Texts of the errors that the test expects in the log.
     expected_errors: Vec<String>,
@@ -145,6 +147,7 @@ impl Setup {
         let server = self.server(port::unused(), admin_port, &log_dir);
         Broker {
             began: Instant::now(),
+            printed_before: 0,
             process: spawn(&server, &directory),
             server,
             directory,
@@ -232,11 +235,12 @@ impl Broker {
     /// # Panics
     /// Unless the test has set `console.listener`.
     pub fn console_url(&self) -> String {
-        let printed = self.printed();
-        let (_, rest) = printed
-            .rsplit_once("console at ")
-            .expect("the console is switched on");
-        rest.lines().next().unwrap_or_default().to_owned()
+        wait::until("the console is switched on", || {
+            let printed = self.printed();
+            let of_this_start = printed.get(self.printed_before..)?;
+            let (_, rest) = of_this_start.rsplit_once("console at ")?;
+            Some(rest.split_once('\n')?.0.to_owned())
+        })
     }
 
     /// The process id.
@@ -339,6 +343,7 @@ impl Broker {
 
     /// Like `start_again`, without waiting.
     pub fn launch_again(&mut self) {
+        self.printed_before = self.printed().len();
         self.began = Instant::now();
         self.process = spawn(&self.server, &self.directory);
     }
@@ -388,10 +393,24 @@ impl Broker {
         }
         self.start_to_ready = self.began.elapsed();
     }
+
+    /// The broker logs in the background, so an error may follow the effect that a test has seen.
+    fn wait_for_expected_errors(&self) {
+        let are_logged = || {
+            let printed = self.printed();
+            let mut expected = self.expected_errors.iter();
+            Ok(expected.all(|text| log_errors::has(&printed, text)))
+        };
+        // The check of the log names the error that is missing.
+        let _ = wait::try_until("the errors are logged", wait::PATIENCE, are_logged);
+    }
 }
 
 impl Drop for Broker {
     fn drop(&mut self) {
+        if !std::thread::panicking() && !self.expected_errors.is_empty() {
+            self.wait_for_expected_errors();
+        }
         self.kill();
         if std::thread::panicking() {
             // Show the broker's last log lines in the output of the failed test.
@@ -407,8 +426,7 @@ impl Drop for Broker {
             return;
         }
         let printed = self.printed();
-        let is_logged =
-            |text: &String| log_errors::errors(&printed).any(|line| line.contains(text));
+        let is_logged = |text: &String| log_errors::has(&printed, text);
         let allowed = self.allowed_errors.drain(..).filter(is_logged);
         self.expected_errors.extend(allowed);
         if let Err(problem) = log_errors::check(&printed, &self.expected_errors) {

@@ -21,6 +21,11 @@ pub fn errors(printed: &str) -> impl Iterator<Item = &str> {
     })
 }
 
+/// Whether one of the [`errors`] contains `text`.
+pub(crate) fn has(printed: &str, text: &str) -> bool {
+    errors(printed).any(|line| line.contains(text))
+}
+
 /// Fails if the log has an unexpected error, or lacks an expected one.
 pub(crate) fn check(printed: &str, expected: &[String]) -> Result<(), String> {
     let is_expected = |line: &&str| expected.iter().any(|text| line.contains(text));
@@ -29,10 +34,7 @@ pub(crate) fn check(printed: &str, expected: &[String]) -> Result<(), String> {
         let lines = unexpected.join("\n");
         return Err(format!("the broker logged unexpected errors:\n{lines}"));
     }
-    match expected
-        .iter()
-        .find(|text| !errors(printed).any(|line| line.contains(*text)))
-    {
+    match expected.iter().find(|text| !has(printed, text)) {
         Some(missing) => Err(format!("the broker did not log the error {missing:?}")),
         None => Ok(()),
     }
