@@ -198,12 +198,18 @@ pub(crate) fn read_to_end(
     values
 }
 
-/// Log start and high watermark of a partition.
+/// Log start and high watermark of a partition. librdkafka does not repeat this query while a
+/// leader epoch begins.
 pub(crate) fn watermarks(broker: &Broker, topic: &str, partition: i32) -> (i64, i64) {
     let consumer = Closable::consumer(&config(broker, &[]));
-    consumer
-        .fetch_watermarks(topic, partition, Duration::from_secs(20))
-        .unwrap()
+    wait::until("the leader tells its watermarks", || {
+        match consumer.fetch_watermarks(topic, partition, Duration::from_secs(20)) {
+            Err(KafkaError::MetadataFetch(
+                RDKafkaErrorCode::NotLeaderForPartition | RDKafkaErrorCode::OffsetNotAvailable,
+            )) => None,
+            answer => Some(answer.unwrap()),
+        }
+    })
 }
 
 /// `count` records without keys: `PREFIX-0`, `PREFIX-1`, ….
