@@ -138,7 +138,7 @@ async fn brokers_that_stop_one_after_the_other_hand_over_without_an_error_at_the
         leaders.insert(leader);
         assert!(cluster.broker_mut(leader).stop().success());
         let printed = cluster.broker(leader).printed();
-        assert!(!printed.contains("no controller took over"), "{printed}");
+        assert!(!printed.contains("no controller has moved"), "{printed}");
         load.wait_for_more(20);
         cluster.broker_mut(leader).start_again();
         cluster

@@ -142,7 +142,8 @@ async fn the_folder_of_an_old_single_broker_grows_into_a_cluster() {
     let first = setup.start_on(golden::restore);
     let status = crate::broker::admin_port::status(&first);
     plan.cluster_id = status["cluster_id"].as_str().unwrap().to_owned();
-    let before = watermarks(&first, "every-codec", 0);
+    let before = watermarks(&first, "every-codec", 1);
+    assert!(before.0 < before.1, "{before:?}");
     let others = [2, 3].map(|node| {
         let mut new = plan.launch_as(node, LATER);
         add(&first, &new);
@@ -155,5 +156,5 @@ async fn the_folder_of_an_old_single_broker_grows_into_a_cluster() {
     let brokers = std::iter::once(first).chain(others).collect();
     let mut cluster = Cluster { plan, brokers };
     cluster.broker_mut(1).stop();
-    assert_eq!(watermarks(cluster.broker(2), "every-codec", 0), before);
+    assert_eq!(watermarks(cluster.broker(2), "every-codec", 1), before);
 }
