@@ -470,7 +470,9 @@ fn a_timeout_during_the_first_rebalance_is_not_taken_for_the_end_of_the_topic() 
     let earliest = "configs --alter --entity-type groups --entity-name s \
                     --add-config share.auto.offset.reset=earliest";
     ok(&broker, earliest, "");
-    let share = "console-share-consumer --topic t --group s --timeout-ms 1";
+    // The first fetches are empty, because they do not wait for the group's state.
+    let share = "console-share-consumer --topic t --group s --timeout-ms 1 \
+                 --command-property fetch.max.wait.ms=1";
     assert_eq!(ok(&broker, share, ""), "one\n");
 }
 

@@ -59,6 +59,23 @@ fn a_queue_is_started_read_described_and_deleted() {
 }
 
 #[test]
+fn a_timeout_warns_of_the_records_that_it_leaves_in_the_queue() {
+    let broker = broker_with_three_records();
+    let read = |group: &str, delay_ms: u32| {
+        let configs = format!(
+            "configs --alter --entity-type groups --entity-name {group} --add-config \
+             share.auto.offset.reset=earliest,share.delivery.delay.ms={delay_ms}"
+        );
+        words(&broker, &configs);
+        let call = format!("console-share-consumer --topic t --group {group} --timeout-ms 1");
+        let (code, out, error) = said(&broker, &call, "");
+        (code, out, error.contains("may have records left"))
+    };
+    assert_eq!(read("now", 0), (0, "a\nb\nc\n".to_owned(), false));
+    assert_eq!(read("later", 3_600_000), (0, String::new(), true));
+}
+
+#[test]
 fn the_share_tools_leave_a_consumer_group_alone() {
     let broker = broker_with_three_records();
     let read = "console-consumer --topic t --group g --from-beginning --max-messages 1 \

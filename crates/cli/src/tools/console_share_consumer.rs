@@ -13,12 +13,16 @@ use odradek_client::{
         record::{Acknowledgement, ShareRecord},
     },
 };
+use tokio::time::{Instant, timeout_at};
 
 use super::printing::{PrintOutcome, Reader, end_offsets, is_missing, options::PrintOptions};
 use crate::{ToolOutcome, connection::ClientOptions, output, usage};
 
 /// The default of both the group and the client id.
 const NAME: &str = "console-share-consumer";
+
+/// How long after `--timeout-ms` the tool keeps fetching while its group may have lag.
+const LAG_WAIT: Duration = Duration::from_secs(5);
 
 /// Prints the records of a topic, as a member of a share group.
 #[derive(Debug, clap::Parser)]
@@ -71,9 +75,11 @@ pub(crate) async fn run(options: Options) -> ToolOutcome {
     };
     let admin = Admin::new(config.client.clone());
     let reading = Reading {
+        group: config.group_id.clone(),
         consumer: ShareConsumer::new(config),
         topic,
         answer,
+        lagging_since: None,
     };
     printer.run(&admin, reading).await
 }
@@ -98,9 +104,12 @@ fn config(options: &Options) -> Result<ShareConsumerConfig, String> {
 
 struct Reading {
     consumer: ShareConsumer,
+    group: String,
     topic: String,
     /// The acknowledgement of each printed record.
     answer: Acknowledgement,
+    /// When the tool first asked for the lag after the last record.
+    lagging_since: Option<Instant>,
 }
 
 impl Reader for Reading {
@@ -117,12 +126,30 @@ impl Reader for Reading {
         self.consumer.poll(wait).await
     }
 
-    /// Other members may hold the records that are left, so one fetch from live leaders suffices.
-    async fn is_at_end(&self, admin: &Admin) -> Result<bool, Error> {
+    /// An empty fetch proves nothing, because the leader may still load the group's state. So the
+    /// lag decides. Lag is no failure: its records may be delayed, or held by other members.
+    async fn is_at_end(&mut self, admin: &Admin) -> Result<bool, Error> {
         let isolation = IsolationLevel::ReadUncommitted;
         end_offsets(admin, isolation, |at| *at.topic == *self.topic).await?;
-        let has_fetched = self.consumer.lock_duration().is_some();
-        Ok(has_fetched && !self.consumer.assignment().is_empty())
+        let assigned = self.consumer.assignment();
+        if assigned.is_empty() || self.consumer.lock_duration().is_none() {
+            return Ok(false);
+        }
+        let deadline = *self.lagging_since.get_or_insert_with(Instant::now) + LAG_WAIT;
+        let offsets = timeout_at(deadline, admin.share_group_offsets(&self.group)).await;
+        let offsets = offsets.ok().and_then(Result::ok).unwrap_or_default();
+        let lag = |at| offsets.get(at)?.lag;
+        if assigned.iter().all(|at| lag(at) == Some(0)) {
+            return Ok(true);
+        }
+        let gives_up = deadline <= Instant::now();
+        if gives_up {
+            output::error(
+                "WARN The group may have records left: its lag is unknown or above zero. Records \
+                 may be delayed, or held by other members",
+            );
+        }
+        Ok(gives_up)
     }
 
     fn content(record: &ShareRecord) -> (&ConsumerRecord, Option<i16>) {
@@ -130,6 +157,7 @@ impl Reader for Reading {
     }
 
     fn settle(&mut self, records: &[ShareRecord], fates: &[PrintOutcome]) {
+        self.lagging_since = None;
         for (record, fate) in records.iter().zip(fates) {
             let answer = match fate {
                 PrintOutcome::Printed => self.answer,

@@ -107,7 +107,7 @@ impl Reader for Reading {
         self.consumer.poll(wait).await
     }
 
-    async fn is_at_end(&self, admin: &Admin) -> Result<bool, Error> {
+    async fn is_at_end(&mut self, admin: &Admin) -> Result<bool, Error> {
         if self.awaits_partitions(admin).await? {
             return Ok(false);
         }

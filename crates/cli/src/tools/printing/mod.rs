@@ -31,6 +31,9 @@ use crate::{ToolOutcome, output, signals::EndSignals, suggest};
 /// How long one poll waits.
 const POLL: Duration = Duration::from_millis(500);
 
+/// The shortest poll. After `--timeout-ms`, each empty poll costs the brokers a few requests.
+const POLL_MIN: Duration = Duration::from_millis(50);
+
 /// How long to wait for a missing topic. This is enough for a broker to auto-create it.
 const APPEARANCE: Duration = Duration::from_secs(3);
 
@@ -56,7 +59,7 @@ pub(crate) trait Reader {
     fn settle(&mut self, records: &[Self::Record], fates: &[PrintOutcome]);
 
     /// Whether the reader's silence is the end of the records. Fails if nobody can tell.
-    async fn is_at_end(&self, admin: &Admin) -> Result<bool, Error>;
+    async fn is_at_end(&mut self, admin: &Admin) -> Result<bool, Error>;
 
     async fn close(self, admin: &Admin) -> Result<(), String>;
 }
@@ -149,7 +152,7 @@ impl Printer {
         let mut last_record_at = Instant::now();
         let mut lines = Vec::new();
         while self.records_max.is_none_or(|max| self.count < max) {
-            let wait = self.patience.map_or(POLL, |patience| patience.min(POLL));
+            let wait = self.patience.map_or(POLL, |it| it.clamp(POLL_MIN, POLL));
             let records = tokio::select! {
                 // The signal first: with enough records the poll is always ready.
                 biased;
