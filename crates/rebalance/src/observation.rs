@@ -34,10 +34,8 @@ pub async fn observe(admin: &Admin, age_min: Duration) -> Result<Cluster, Error>
     // A broker that hangs counts as down, also before the cluster has fenced it.
     let serving = Vec::from_iter(admin.reachable_brokers(&serving).await);
     let mut configured = configured(admin, &serving).await?;
-    // List before and after, to catch a reassignment that starts or ends in between.
-    let mut moving = admin.list_reassignments(None).await?;
-    let topics = admin.list_topics().await?;
-    moving.extend(admin.list_reassignments(None).await?);
+    let listed = admin.list_assignments().await?;
+    let (topics, moving) = (listed.topics, listed.reassignments);
     let has_racks = registered.values().any(|it| it.rack.is_some());
     let names = topics
         .keys()

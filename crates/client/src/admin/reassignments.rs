@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use odradek_connection::Connection;
 use odradek_protocol::messages::{
     alter_partition_reassignments::{
         AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
@@ -19,7 +20,17 @@ use odradek_protocol::messages::{
 
 use super::change::all_reported;
 use super::{Admin, offsets::ByPartition, outcomes};
-use crate::{TopicPartition, by_topic::by_topic, cluster::Target, error::Error};
+use crate::{
+    TopicPartition,
+    by_topic::by_topic,
+    cluster::{
+        Target,
+        image::{Topic, Wanted},
+    },
+    error::Error,
+};
+
+const LIST: &str = "list reassignments";
 
 /// The requested change to a partition's replicas.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,6 +66,18 @@ impl OngoingReassignment {
     }
 }
 
+/// The result of [`Admin::list_assignments`].
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct Assignments {
+    /// All topics. A partition lists both its old and its new replicas during a reassignment.
+    pub topics: BTreeMap<Arc<str>, Topic>,
+    /// The reassignments that were in progress just before or just after the topics were read.
+    pub reassignments: ByPartition<OngoingReassignment>,
+    /// The partitions whose reassignment was in progress afterwards.
+    pub in_progress: BTreeSet<TopicPartition>,
+}
+
 impl Admin {
     /// Starts or cancels moves. Cancelling a partition that is not moving fails with
     /// [`NoReassignmentInProgress`](odradek_protocol::ErrorCode::NoReassignmentInProgress).
@@ -86,21 +109,42 @@ impl Admin {
         &self,
         partitions: Option<&BTreeSet<TopicPartition>>,
     ) -> Result<ByPartition<OngoingReassignment>, Error> {
-        const WHAT: &str = "list reassignments";
-        let request = ListPartitionReassignmentsRequest {
+        let request = |_: &Connection| Ok(self.listing(partitions));
+        self.ask(LIST, Target::Controller, request, ongoing).await
+    }
+
+    /// All topics and their reassignments, as input for a plan. Only our own tools call it.
+    ///
+    /// A broker catches up with the controller before it lists reassignments, but not before it
+    /// lists topics. So one broker gets all three requests.
+    #[doc(hidden)]
+    pub async fn list_assignments(&self) -> Result<Assignments, Error> {
+        let request = self.listing(None);
+        let attempt = async || {
+            let broker = self.cluster.connect(Target::Controller).await?;
+            let mut reassignments = ongoing(broker.call(&request).await?)?;
+            let image = self.cluster.refresh_from(&broker, &Wanted::All).await?;
+            let later = ongoing(broker.call(&request).await?)?;
+            let in_progress = later.keys().cloned().collect();
+            reassignments.extend(later);
+            Ok(Assignments {
+                topics: image.topics.clone(),
+                reassignments,
+                in_progress,
+            })
+        };
+        let timeout = self.cluster.config().api_timeout;
+        self.cluster.retrying(LIST, timeout, attempt).await
+    }
+
+    fn listing(
+        &self,
+        partitions: Option<&BTreeSet<TopicPartition>>,
+    ) -> ListPartitionReassignmentsRequest {
+        ListPartitionReassignmentsRequest {
             timeout_ms: self.timeout_ms(),
             topics: partitions.map(listed),
-        };
-        self.ask(
-            WHAT,
-            Target::Controller,
-            |_| Ok(request.clone()),
-            |answer| {
-                Error::check(WHAT, answer.error_code, answer.error_message.clone())?;
-                Ok(ongoing(answer))
-            },
-        )
-        .await
+        }
     }
 }
 
@@ -149,7 +193,10 @@ fn listed(partitions: &BTreeSet<TopicPartition>) -> Vec<ListPartitionReassignmen
     topics.collect()
 }
 
-fn ongoing(answer: ListPartitionReassignmentsResponse) -> ByPartition<OngoingReassignment> {
+fn ongoing(
+    answer: ListPartitionReassignmentsResponse,
+) -> Result<ByPartition<OngoingReassignment>, Error> {
+    Error::check(LIST, answer.error_code, answer.error_message)?;
     let each = answer.topics.into_iter().flat_map(|topic| {
         let name = Arc::<str>::from(topic.name);
         topic.partitions.into_iter().map(move |partition| {
@@ -162,7 +209,7 @@ fn ongoing(answer: ListPartitionReassignmentsResponse) -> ByPartition<OngoingRea
             (at, ongoing)
         })
     });
-    each.collect()
+    Ok(each.collect())
 }
 
 #[cfg(test)]

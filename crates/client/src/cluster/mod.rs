@@ -120,6 +120,15 @@ impl Cluster {
         self.ask_about(wanted, false).await
     }
 
+    /// Like [`refresh`](Self::refresh), from this broker.
+    pub(crate) async fn refresh_from(
+        &self,
+        broker: &Connection,
+        wanted: &Wanted,
+    ) -> Result<Arc<ClusterImage>, Error> {
+        self.learn(wanted, broker.call(&request_about(wanted, false)).await?)
+    }
+
     /// Like [`refresh`](Self::refresh), for a producer: a broker with `auto.create.topics.enable`
     /// creates a missing topic.
     pub(crate) async fn refresh_to_write(
@@ -150,7 +159,7 @@ impl Cluster {
             return Ok(false);
         }
         let other = self.any_but(Some(connection.address())).await?;
-        self.learn(wanted, other.call(&request_about(wanted, false)).await?)?;
+        self.refresh_from(&other, wanted).await?;
         Ok(true)
     }
 

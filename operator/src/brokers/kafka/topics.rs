@@ -31,14 +31,9 @@ pub(crate) async fn read(admin: &Admin, topics: &[String]) -> Result<Existing, E
         .map(|it| (it.id, it.address.host.clone()))
         .collect();
     let brokers = cluster.brokers.into_values();
-    // Topics list the old and the new replicas of a moving partition. Reassignments are listed
-    // before and after the topics, to see a reassignment that ends or begins in between.
-    let mut moves = admin.list_reassignments(None).await?;
-    let mut listed = admin.list_topics().await?;
-    let present = admin.list_reassignments(None).await?;
-    let moving = present.keys().cloned().collect();
-    moves.extend(present);
-    for (at, ongoing) in &moves {
+    let assignments = admin.list_assignments().await?;
+    let mut listed = assignments.topics;
+    for (at, ongoing) in &assignments.reassignments {
         let topic = listed.get_mut(&at.topic);
         let partition = topic.and_then(|topic| topic.partitions.get_mut(&at.partition));
         if let Some(partition) = partition {
@@ -50,7 +45,7 @@ pub(crate) async fn read(admin: &Admin, topics: &[String]) -> Result<Existing, E
         brokers: brokers.map(|broker| (broker.id, broker.rack)).collect(),
         hosts,
         topics: listed.map(|(name, it)| (name.to_string(), it)).collect(),
-        moving,
+        moving: assignments.in_progress,
         ..Existing::default()
     };
     read_configs(admin, topics, &mut existing).await?;
