@@ -6,7 +6,9 @@ use odradek_client::admin::mirrors::{MirrorSpec, MirrorState};
 use odradek_harness::{
     broker::{Broker, Setup},
     certificates::Authority,
-    port, wait,
+    port,
+    preload::Switch,
+    wait,
 };
 use odradek_protocol::ErrorCode;
 use rdkafka::producer::{FutureRecord, Producer as _};
@@ -201,6 +203,19 @@ async fn a_consumer_without_membership_resumes_where_it_stopped_after_the_promot
             .contains("the group g has read a promoted topic further")
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_disk_here_is_not_taken_for_a_silent_source() {
+    let folder = tempfile::tempdir().unwrap();
+    let hourly = setup().set("mirror.sync.interval.ms", "3600000");
+    let mut pair = Pair::start_with(setup(), hourly);
+    let disk = pair.target.restart_preloaded(folder.path(), 0);
+    let pair = copied(pair).await;
+    pair.promote(&["t"]).await;
+    commit(&pair.source, "g", 8);
+    disk.set(Switch::SickDisk, true).unwrap();
+    assert_eq!(started(&pair.target, "g"), 8);
 }
 
 #[tokio::test(flavor = "multi_thread")]

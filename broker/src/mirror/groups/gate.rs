@@ -24,7 +24,7 @@ use odradek_metadata::{MetadataImage, TopicImage};
 use odradek_protocol::Uuid;
 use tokio::{
     sync::watch,
-    time::{Instant, timeout},
+    time::{Instant, sleep, timeout},
 };
 
 use super::{
@@ -33,7 +33,7 @@ use super::{
     is_followed, read,
     store::{HAS_MEMBERS, IS_AHEAD},
 };
-use crate::coordinator::share_offsets::ShareOffsets;
+use crate::{coordinator::share_offsets::ShareOffsets, mirror::source::Source};
 
 /// The longest time that a request waits for a check, because the client's heartbeats queue behind
 /// it. A slower check continues, and serves the client's next request.
@@ -233,6 +233,7 @@ impl Groups {
             || self.has_shared_here(mirror, group).await
         {
             let source = self.source(mirror);
+            let check = Box::pin(while_probing(&source, group, check));
             let checked = source.with_idle_timeout(None, SILENCE_MAX, check).await;
             let why = checked?.ok()?.filter(|_| has_copies(&image));
             return why.map(str::to_owned);
@@ -281,11 +282,28 @@ impl Groups {
             self.copy_configs(mirror, &[&group]).await;
         }
         let ends = self.high_watermarks(&offsets.stable).await;
-        let is_ahead = is_any_ahead(&source, &offsets.stable, &ends).await?;
+        // A promoted topic gets no more records from the source, so no wait could help.
+        let is_ahead = !copies.is_empty() && is_any_ahead(&source, &offsets.stable, &ends).await?;
         Ok(unsettled
             .into_values()
             .next()
             .or_else(|| is_ahead.then_some(IS_AHEAD)))
+    }
+}
+
+/// Runs `work`, and meanwhile keeps asking the group's coordinator in the source. So the source is
+/// silent only if it fails to answer, and not while `work` waits for our own disk.
+async fn while_probing<T>(source: &Source, group: &str, work: impl Future<Output = T>) -> T {
+    let probing = async {
+        loop {
+            sleep(CHECK_INTERVAL).await;
+            drop(read::find(source, group).await);
+        }
+    };
+    tokio::select! {
+        biased; // The simulation must be repeatable.
+        result = work => result,
+        never = probing => never,
     }
 }
 
