@@ -11,9 +11,12 @@ use odradek_protocol::ErrorCode;
 
 use super::{
     load::committed,
-    zones::{Zones, eventually},
+    zones::{NODES, Zones, eventually},
 };
-use crate::{bucket::numbers, raw::config};
+use crate::{broker::admin_port::metric, bucket::numbers, raw::config};
+
+const SHORTAGE: &str = "too few replicas are in sync";
+const UNDER_MIN_ISR: &str = "kafka_server_replicamanager_underminisrpartitioncount";
 
 #[test]
 fn the_upload_of_a_dead_leader_does_not_replace_the_records_of_its_successor() {
@@ -64,9 +67,14 @@ fn acks_1_counts_as_acks_all_even_with_write_caching() {
     assert_eq!(zones.log(2, "t", 0), zones.log(1, "t", 0));
 
     assert!(zones.broker_mut(3).stop().success());
-    zones
-        .broker(1)
-        .wait_for_line("too few replicas are in sync");
+    // The active controller warns, and the leader applies the change later.
+    eventually("a warning about the shortage", || {
+        let has_warned = |node| zones.broker(node).printed().contains(SHORTAGE);
+        NODES.into_iter().any(has_warned)
+    });
+    eventually("the leader knows of the shortage", || {
+        0.0 < metric(zones.broker(1), UNDER_MIN_ISR)
+    });
     let (code, _) = zones.try_write("t", "refused", 1);
     assert_eq!(code, ErrorCode::NotEnoughReplicas);
 }
