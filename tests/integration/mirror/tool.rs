@@ -15,7 +15,7 @@ use rdkafka::producer::Producer;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::{NAME, Pair, admin, groups::commit, setup};
+use super::{NAME, Pair, admin, groups::commit, promotion::wait_for_reason, setup};
 use crate::{
     bucket::{append, numbers},
     cli::said,
@@ -252,11 +252,11 @@ async fn the_losses_of_a_forced_promotion_are_exported_before_the_old_cluster_fo
     send_all(&writer, "t", Some(0), &values("open", 1)).await;
     append(old, "t", 4..5);
     says(new, WAIT, "InSync");
-    fails(
-        new,
-        "promote --fence-source --all-topics --timeout 2",
-        "transaction",
-    );
+    // The transaction is the blocker only after the source has committed the fence.
+    let promote = "promote --fence-source --all-topics";
+    says(new, &format!("{promote} --no-wait"), "Promoting");
+    wait_for_reason(&pair, "t", "OpenTransaction").await;
+    fails(new, &format!("{promote} --timeout 1"), "transaction");
     says(new, "cancel --all-topics --timeout 30", "no fence");
     says(new, "promote --force --all-topics", "from offset 3");
 
@@ -370,7 +370,7 @@ async fn a_mirror_that_may_not_list_all_groups_is_not_promoted() {
         "promote --producers-stopped --all-topics --no-wait",
         "Promoting",
     );
-    let blocker = super::promotion::wait_for_reason(&pair, "t", "NotAuthorized").await;
+    let blocker = wait_for_reason(&pair, "t", "NotAuthorized").await;
     assert!(blocker.contains("Describe on the cluster"), "{blocker}");
 }
 
