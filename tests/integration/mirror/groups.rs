@@ -219,13 +219,19 @@ async fn a_group_starts_at_its_last_offset_when_the_copy_has_reached_it() {
         .await
         .unwrap();
     commit(&pair.source, "g", 7);
-    assert_eq!(
-        [started(&pair.target, "g"), started(&pair.target, "new")],
-        [7, -1]
-    );
+    let began = Instant::now();
+    assert_eq!(started(&pair.target, "g"), 7);
+    // A check that has taken over a second also answers the requests of the next five seconds.
+    let was_slow = Duration::from_secs(1) < began.elapsed();
+    assert_eq!(started(&pair.target, "new"), -1);
     append(&pair.source, "t", 10..15);
     commit(&pair.source, "g", 15);
-    assert_eq!(start(&pair.target, "g"), HELD);
+    let answer = wait::until("a new check", || {
+        let answer = start(&pair.target, "g");
+        let is_reused = was_slow && answer == Ok(7);
+        (!is_reused).then_some(answer)
+    });
+    assert_eq!(answer, HELD);
     Box::pin(admin(&pair.target).resume_mirror(NAME))
         .await
         .unwrap();
