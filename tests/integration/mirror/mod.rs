@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use odradek_client::{
     Address, Admin, ClientConfig,
-    admin::mirrors::{MirrorSpec, MirrorState, MirrorStatus, Promotion},
+    admin::mirrors::{MirrorSpec, MirrorState, MirrorStatus, MirrorTopic, Promotion},
 };
 use odradek_harness::{
     broker::{Broker, Setup},
@@ -111,7 +111,7 @@ impl Pair {
         let admin = admin(&self.target);
         let asked = Box::pin(admin.promote_mirror_topics(NAME, &names, promotion));
         asked.await.unwrap();
-        self.wait_for_state(topics, MirrorState::Promoted).await
+        wait_until_writable(&self.target, topics).await
     }
 
     pub(crate) async fn wait_for_state(&self, topics: &[&str], state: MirrorState) -> MirrorStatus {
@@ -131,6 +131,21 @@ impl Pair {
         });
         assert_eq!(original, copy, "{topic}-{partition}");
     }
+}
+
+/// Waits until these topics are promoted, and their leaders have applied that. A partition shows
+/// its end only if its leader reports in the leader epoch that the metadata has.
+async fn wait_until_writable(broker: &Broker, topics: &[&str]) -> MirrorStatus {
+    let is_writable = |topic: &MirrorTopic| {
+        let mut partitions = topic.partitions.iter();
+        topic.state == MirrorState::Promoted
+            && partitions.all(|it| it.promoted_offset.is_none() || it.end_offset.is_some())
+    };
+    let is_wanted = |status: &MirrorStatus| {
+        let mut found = topics.iter().map(|it| status.topic(it));
+        found.all(|it| it.is_some_and(is_writable))
+    };
+    status_when(broker, NAME, "the promotion", is_wanted).await
 }
 
 /// Waits until the status of a mirror is as wanted. A failure shows the last status.

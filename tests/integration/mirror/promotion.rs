@@ -129,8 +129,7 @@ async fn a_blocked_promotion_holds_all_its_topics_can_be_cancelled_and_survives_
     pair.target.kill();
     producer.commit_transaction(PATIENCE).unwrap();
     pair.target.start_again();
-    pair.wait_for_state(&["t", "u"], MirrorState::Promoted)
-        .await;
+    super::wait_until_writable(&pair.target, &["t", "u"]).await;
     pair.assert_same_log("u", 0);
     assert_eq!(write(&pair.target, "t"), Ok(4));
 }

@@ -15,7 +15,9 @@ use rdkafka::producer::Producer;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::{NAME, Pair, admin, groups::commit, promotion::wait_for_reason, setup};
+use super::{
+    NAME, Pair, admin, groups::commit, promotion::wait_for_reason, setup, wait_until_writable,
+};
 use crate::{
     bucket::{append, numbers},
     cli::said,
@@ -219,6 +221,7 @@ async fn a_standby_takes_over_and_hands_back() {
             "promote --fence-source --all-topics --timeout 30",
             "Promoted 1 topic(s).",
         );
+        wait_until_writable(new, &["t"]).await;
         append(new, "t", number..number + 1);
         says(old, WAIT, "InSync");
         pair.assert_same_log("t", 0);
