@@ -205,7 +205,12 @@ impl Zones {
             let response: ProduceResponse = wire.call(VERSION, &request);
             let partition = &response.responses[0].partition_responses[0];
             let code = partition.error_code;
-            (code != ErrorCode::NotLeaderOrFollower).then_some((code, partition.base_offset))
+            // A broker lists a new topic before its partitions know the id.
+            let is_early = matches!(
+                code,
+                ErrorCode::NotLeaderOrFollower | ErrorCode::UnknownTopicId
+            );
+            (!is_early).then_some((code, partition.base_offset))
         })
     }
 
