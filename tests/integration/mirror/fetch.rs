@@ -288,6 +288,8 @@ async fn a_source_from_a_disk_snapshot_has_diverged_although_its_epochs_agree() 
     write_keys(&pair.source, "t", "u v w x y");
     pair.target.start_again();
     problem(&pair, "diverged from this copy at offset 3").await;
+    // A promotion knows the divergence only when the metadata has the failure.
+    pair.wait_for_state(&["t"], MirrorState::Failed).await;
     assert_eq!(copied(&pair, "t"), [0, 1, 2, 3, 4, 5, 6]);
     let force = format!("mirror promote --mirror {NAME} --all-topics --force");
     let (_, out, error) = said(&pair.target, &force, "");
@@ -336,6 +338,8 @@ async fn diverge(fetch_version: i16) {
     append(&pair.source, "t", 10..15);
     pair.target.start_again();
     problem(&pair, "diverged from this copy at offset 2").await;
+    // A resume and a promotion know the divergence only when the metadata has the failure.
+    pair.wait_for_state(&["t"], MirrorState::Failed).await;
     assert_eq!(copied(&pair, "t"), [0, 1, 2, 3]);
 
     // The losses begin at the divergence, also if a resume has cleared the failure.
