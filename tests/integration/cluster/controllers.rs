@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::{
     Plan, address,
     clocks::WallClock,
-    followers::{admin_of, create_on},
+    followers::{admin_of, create_on, lag},
     records::{Load, check_all_are_there},
     restored_volumes::copy,
 };
@@ -197,6 +197,8 @@ async fn a_static_quorum_of_controllers_hands_over_and_fails_over() {
     controllers[active].start_again();
     document(&second, &safety, |it| it["is_safe"] == true);
 
+    // A controller-only node believes a probe only after a connection for heartbeats has ended.
+    wait::until("the new controller has heard broker 3", || lag(&second, 3));
     first.kill();
     load.wait_for_more(10);
     controllers[active_controller(&second)].kill();
