@@ -7,6 +7,7 @@ use odradek_harness::wait;
 
 use super::{
     Cluster,
+    followers::wait_for_fourth_broker,
     records::{Load, check_all_are_there},
 };
 use crate::{
@@ -51,6 +52,7 @@ async fn a_new_broker_gets_its_share_while_clients_write() {
     create(&cluster, "busy", 1, 3).await;
     let mut fourth = cluster.plan.launch_follower(4);
     fourth.wait_until_ready();
+    wait_for_fourth_broker(&cluster);
     let load = Load::start(cluster.producer(), "busy");
     load.wait_for_more(50);
 

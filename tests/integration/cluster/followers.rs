@@ -8,6 +8,7 @@ use super::{
     records::{Load, check_all_are_there},
     voters::quorum,
 };
+use crate::broker::admin_port::metric;
 
 pub(super) const FOLLOWER: i32 = 4;
 
@@ -24,7 +25,19 @@ pub(super) fn start() -> (Cluster, Broker) {
         broker.wait_until_ready();
     }
     follower.wait_until_ready();
-    (Cluster { plan, brokers }, follower)
+    let cluster = Cluster { plan, brokers };
+    wait_for_fourth_broker(&cluster);
+    (cluster, follower)
+}
+
+/// Waits until each voter knows four unfenced brokers. A broker may be ready before that.
+pub(super) fn wait_for_fourth_broker(cluster: &Cluster) {
+    let name = "kafka_controller_kafkacontroller_activebrokercount";
+    for voter in &cluster.brokers {
+        wait::until("the voter knows all brokers", || {
+            (metric(voter, name) as usize == NODES.len() + 1).then_some(())
+        });
+    }
 }
 
 pub(super) fn admin_of(broker: &Broker) -> Admin {
