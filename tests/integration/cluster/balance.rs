@@ -31,8 +31,16 @@ pub(super) fn ok(cluster: &Cluster, arguments: &str) -> String {
     output
 }
 
+/// Waits until the broker that describes topics has all committed metadata. A tool may have seen
+/// the end of its work on other brokers.
+pub(super) async fn catch_up(cluster: &Cluster) {
+    // A broker catches up with the controller before it answers this request.
+    cluster.admin().list_reassignments(None).await.unwrap();
+}
+
 /// How many replicas and how many leaders each broker has of a topic.
 async fn shares(cluster: &Cluster, topic: &str) -> BTreeMap<i32, (usize, usize)> {
+    catch_up(cluster).await;
     let mut shares = BTreeMap::new();
     let settled = cluster.wait_for(topic, |it| it.leader == it.replicas.first().copied());
     for partition in settled.await.partitions.into_values() {

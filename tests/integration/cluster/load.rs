@@ -6,7 +6,10 @@ use std::process::{Command, Stdio};
 use odradek_client::{TopicPartition, cluster::image::Partition};
 use odradek_harness::{program, wait};
 
-use super::{Cluster, balance::ok};
+use super::{
+    Cluster,
+    balance::{catch_up, ok},
+};
 use crate::{
     cli::said_by,
     console::{confirmations::preview, visitor::Visitor},
@@ -29,6 +32,7 @@ async fn create_hot(cluster: &Cluster, assignment: &str) {
 
 /// The sorted leaders of `hot`, when all its reassignments and elections are over.
 async fn leaders(cluster: &Cluster, replicas: usize) -> Vec<i32> {
+    catch_up(cluster).await;
     let is_settled =
         |it: &Partition| it.replicas.len() == replicas && it.leader == Some(it.replicas[0]);
     let partitions = cluster.wait_for("hot", is_settled).await.partitions;
