@@ -49,13 +49,18 @@ impl Pair {
         self.setup_of_copy().set("advertised.listeners", &address)
     }
 
-    /// Copies the folder of the original, which writes nothing, and starts the copy on other ports.
+    /// Copies the folder of the original, which has no records, and starts the copy on other ports.
     fn launch_copy(&self, setup: Setup) -> Broker {
         setup.launch_on(|folder| {
             let mut copy = Command::new("cp");
-            copy.arg("-a").arg(self.original.log_dir()).arg(folder);
-            let copied = broker::run(&mut copy);
-            assert!(copied.status.success(), "{copied:?}");
+            copy.arg("-aT").arg(self.original.log_dir()).arg(folder);
+            wait::until("the folder is copied", || {
+                let copied = broker::run(&mut copy);
+                // The original may rename a temporary file that `cp` has listed.
+                let has_missed_file = String::from_utf8_lossy(&copied.stderr).contains(".tmp");
+                assert!(copied.status.success() || has_missed_file, "{copied:?}");
+                copied.status.success().then_some(())
+            });
         })
     }
 
