@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use super::{
     Cluster, NODES,
-    followers::{FOLLOWER, admin_of},
+    followers::{FOLLOWER, admin_of, create_on},
     operating::create,
     place,
 };
@@ -79,9 +79,12 @@ async fn an_idle_broker_without_a_vote_is_fenced_when_it_cannot_create_a_log() {
     send_all(&cluster.producer(), "alone", Some(0), &values("v", 1)).await;
     switch.set(Switch::HungDisk, true).unwrap();
 
-    create(&cluster, "t", &[FOLLOWER, 1, 2]).await;
+    // The full ISR lasts only until the fencing, so the test cannot wait for it.
+    create_on(cluster.broker(1), "t", &[FOLLOWER, 1, 2]).await;
     wait_for_readiness(&hung, 503);
-    cluster.wait_for("t", |it| it.leader == Some(1)).await;
+    let topic = cluster.wait_for("t", |it| it.leader == Some(1)).await;
+    let epoch = topic.partitions[&0].leader_epoch.unwrap();
+    assert_ne!(epoch.0, 0, "the hung broker was the first leader");
     send_all(&cluster.producer(), "t", Some(0), &values("v", 10)).await;
     cluster.wait_for("alone", |it| it.leader.is_none()).await;
 
