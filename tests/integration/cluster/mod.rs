@@ -95,9 +95,15 @@ use odradek_client::{
     cluster::image::{Partition, Topic},
 };
 use odradek_harness::{broker::Broker, cluster::Plan, wait};
+use odradek_protocol::messages::describe_log_dirs::{
+    DescribableLogDirTopic, DescribeLogDirsRequest, DescribeLogDirsResponse,
+};
 use rdkafka::producer::FutureProducer;
 
-use crate::librdkafka::{client, closable::Closable};
+use crate::{
+    librdkafka::{client, closable::Closable},
+    raw::wire::Wire,
+};
 
 /// The node ids of the cluster's brokers.
 const NODES: [i32; 3] = [1, 2, 3];
@@ -183,14 +189,13 @@ impl Cluster {
         self.wait_for_new_topic(name, 3).await
     }
 
-    /// Waits until the ISR has this size, and the replicas among [`NODES`] know the topic. A test
-    /// can then send a request about the topic directly to one of them.
+    /// Waits until the ISR has this size, and the replicas among [`NODES`] have opened the log of
+    /// partition 0. A test can then send a request about it directly to one of them.
     async fn wait_for_new_topic(&self, name: &str, replicas: usize) -> Topic {
         let topic = self.wait_for(name, |it| it.isr.len() == replicas).await;
         let isr = &topic.partitions[&0].isr;
         for node in NODES.into_iter().filter(|node| isr.contains(node)) {
-            let admin = || followers::admin_of(self.broker(node));
-            wait_for_topic(admin, name, |_| true).await;
+            wait_for_log(self.broker(node), name);
         }
         topic
     }
@@ -238,6 +243,23 @@ async fn wait_for_topic(
     };
     let found = tokio::time::timeout(wait::PATIENCE, wanted).await;
     found.expect("the partitions become what is wanted")
+}
+
+/// Waits until the broker has opened the log of partition 0. Its metadata names the topic earlier.
+fn wait_for_log(broker: &Broker, topic: &str) {
+    let request = DescribeLogDirsRequest {
+        topics: Some(vec![DescribableLogDirTopic {
+            topic: topic.to_owned(),
+            partitions: vec![0],
+        }]),
+        with_load: false,
+    };
+    let mut wire = Wire::connect(broker);
+    wait::until("the replica has opened its log", || {
+        let answer: DescribeLogDirsResponse = wire.call(4, &request);
+        let is_open = answer.results.iter().any(|it| !it.topics.is_empty());
+        is_open.then_some(())
+    });
 }
 
 async fn describe(admin: &Admin, topic: &str) -> Option<Topic> {
