@@ -21,6 +21,7 @@ use super::{
 use crate::{
     librdkafka::client::{send_all, values, watermarks},
     raw::{
+        fetch::fetch,
         produce::{now_ms, produce},
         wire::Wire,
     },
@@ -193,6 +194,11 @@ async fn a_move_neither_deletes_replayed_records_nor_renews_their_age() {
         reassign(&cluster, topic, &[2]).await;
     }
     let leader = cluster.broker(2);
+    let short = cluster.topic("short").await.id;
+    let mut wire = Wire::connect(leader);
+    wait::until("broker 2 knows that it leads", || {
+        (fetch(&mut wire, short, 0, 0).error_code == ErrorCode::None).then_some(())
+    });
     assert_eq!(arrivals(leader, "replayed"), produced);
     for end in 1..=3 {
         replay(leader, "short");
