@@ -13,7 +13,13 @@ use std::{
 
 use odradek_client::admin::topics::NewTopic;
 use odradek_harness::{broker::Broker, wait};
-use odradek_protocol::{ErrorCode, messages::produce::ProduceResponse};
+use odradek_protocol::{
+    ErrorCode,
+    messages::{
+        fetch::{FetchRequest, FetchResponse},
+        produce::ProduceResponse,
+    },
+};
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use tokio::task::JoinHandle;
 
@@ -24,7 +30,8 @@ use crate::{
         closable::Closable,
     },
     raw::{
-        fetch::{batches, fetch},
+        self,
+        fetch::{asked, batches, fetch, only_partition},
         produce::{VERSION, batch_of, produce, request},
         wire::Wire,
     },
@@ -187,8 +194,17 @@ async fn the_last_of_three_brokers_acknowledges_nothing_and_serves_reads() {
             partition.isr == [2, 3] || partition.isr == [3, 2]
         })
         .await;
-    assert!(cluster.broker_mut(2).stop().success());
+    // A follower learns of a commit after the producer, and a leader that is alone commits nothing.
     let mut wire = Wire::connect(cluster.broker(3));
+    let in_rack = FetchRequest {
+        rack_id: "rack-3".to_owned(),
+        ..raw::fetch::request(topic.id, vec![asked(0, 0)])
+    };
+    wait::until("broker 3 knows the high watermark", || {
+        let answer: FetchResponse = wire.call(raw::fetch::VERSION, &in_rack);
+        (only_partition(&answer).high_watermark == 10).then_some(())
+    });
+    assert!(cluster.broker_mut(2).stop().success());
     let refused = wait::until("the last broker leads", || {
         let refused = produce(&mut wire, topic.id, 0, batch_of(1, 10)).unwrap_err();
         (refused.error_code != ErrorCode::NotLeaderOrFollower).then_some(refused)
