@@ -95,8 +95,11 @@ use odradek_client::{
     cluster::image::{Partition, Topic},
 };
 use odradek_harness::{broker::Broker, cluster::Plan, wait};
-use odradek_protocol::messages::describe_log_dirs::{
-    DescribableLogDirTopic, DescribeLogDirsRequest, DescribeLogDirsResponse,
+use odradek_protocol::messages::{
+    describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest, DescribeLogDirsResponse},
+    list_partition_reassignments::{
+        ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
+    },
 };
 use rdkafka::producer::FutureProducer;
 
@@ -259,6 +262,17 @@ fn wait_for_log(broker: &Broker, topic: &str) {
         let answer: DescribeLogDirsResponse = wire.call(4, &request);
         let is_open = answer.results.iter().any(|it| !it.topics.is_empty());
         is_open.then_some(())
+    });
+}
+
+/// Waits until the broker's metadata has every change that is committed now. A broker catches up
+/// with the controller before it lists the reassignments.
+fn catch_up(broker: &Broker) {
+    let request = ListPartitionReassignmentsRequest::default();
+    let mut wire = Wire::connect(broker);
+    wait::until("the broker has the newest metadata", || {
+        let answer: ListPartitionReassignmentsResponse = wire.call(0, &request);
+        (!answer.error_code.is_error()).then_some(())
     });
 }
 

@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::{
-    Cluster,
+    Cluster, catch_up,
     followers::{self, FOLLOWER},
     records::{Load, check_all_are_there},
 };
@@ -129,6 +129,8 @@ async fn a_broker_leaves_under_load_whoever_is_killed_meanwhile() {
     cluster.broker_mut(2).kill();
     load.wait_for_more(20);
     cluster.broker_mut(2).start_again();
+    // A broker that has not heard of the removal says that nothing is left to be done.
+    catch_up(&follower);
     let done = wait_until_done(&follower, 3);
     assert_eq!(
         (&done["replicas"], &done["is_voter"]),

@@ -19,7 +19,7 @@ use odradek_harness::{
 use rustix::fs::{CWD, FileType, Mode, mknodat};
 use serde_json::Value;
 
-use super::followers::admin_of;
+use super::{catch_up, followers::admin_of};
 
 const KEYSTORE: &str = "listener.name.ssl.ssl.keystore.location";
 const TOKEN: &str = "secret";
@@ -197,6 +197,8 @@ impl Site {
     async fn check(&mut self, name: &str, damage: Damage) {
         let case = format!("{name} is {damage:?}");
         let [asked, _, broker] = &mut self.brokers;
+        // The third broker has just restarted, and nobody asks it while it counts as fenced.
+        catch_up(asked);
         let is_safe = || lockout(asked, 3).is_none().then_some(());
         wait::until(&format!("a restart is safe before {case}"), is_safe);
         let path = Path::new(&self.authority.trusted()).with_file_name(name);

@@ -21,7 +21,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::cluster::{
-    Cluster, Plan,
+    Cluster, Plan, catch_up,
     followers::{self, admin_of},
     operating::create,
     voters::quorum,
@@ -82,6 +82,8 @@ async fn the_controller_and_a_dead_voter_hand_their_votes_to_observers() {
 async fn a_removal_without_a_successor_warns_of_two_voters_and_no_restart_is_safe() {
     let cluster = Cluster::start();
     let asked = cluster.broker(1);
+    // Broker 1 may have become ready before broker 3 registered.
+    catch_up(asked);
     for command in ["broker remove 3", "broker status"] {
         let (_, warning) = tool(&asked.bootstrap(), command);
         let has_remedy = warning.contains("add-controller");
