@@ -3,7 +3,7 @@
 use odradek_harness::{http, wait};
 use rustix::process::Signal;
 
-use super::{Cluster, NODES, operating::create};
+use super::{Cluster, MIN_ISR_OF_TWO, NODES, operating::create};
 use crate::{
     broker::{
         admin_port::status,
@@ -19,10 +19,12 @@ use crate::{
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_whose_writes_hang_says_so_and_stays_alive() {
-    let cluster = Cluster::start_with(&[
+    let of_leader = [
         (1, "request.stall.timeout.ms", "500"),
         (1, "console.listener", "127.0.0.1:0"),
-    ]);
+    ];
+    // With this minimum, the stall outlasts the session of the frozen follower.
+    let cluster = Cluster::start_with(&[&of_leader[..], &MIN_ISR_OF_TWO[..]].concat());
     create(&cluster, "pair", &[1, 2]).await;
     let id = cluster.topic("pair").await.id;
     let leader = cluster.broker(1);
