@@ -180,7 +180,12 @@ fn outcomes(outage: Outage) -> Vec<(String, ChangeOutcome)> {
         "default.api.timeout.ms=4000\nrequest.timeout.ms=2000\n",
     )
     .unwrap();
-    let options = format!("--command-config {}", config.path().display());
+    // Without an outage, a slow change must not end as unknown.
+    let options = if outage == Outage::None {
+        String::new()
+    } else {
+        format!("--command-config {}", config.path().display())
+    };
 
     let down: &[_] = if outage == Outage::None { &[] } else { &[2, 3] };
     for it in down {
