@@ -138,11 +138,11 @@ async fn what_was_acknowledged_stays_where_it_was_said_to_be() {
         let dying = AtomicBool::new(false);
         thread::scope(|scope| {
             for thread in 0..4_u64 {
-                let broker = &broker;
+                // A thread may begin only after the kill, so it gets an open connection.
+                let mut wire = Wire::connect(&broker);
                 let acknowledged = &acknowledged;
                 let dying = &dying;
                 scope.spawn(move || {
-                    let mut wire = Wire::connect(broker);
                     let ended =
                         write_until_killed(&mut wire, topic, round * 4 + thread, acknowledged);
                     assert!(dying.load(Ordering::Relaxed), "{ended:?}");
