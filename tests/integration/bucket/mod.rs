@@ -33,9 +33,7 @@ use odradek_harness::{
 };
 use odradek_protocol::{
     ErrorCode,
-    messages::list_offsets::{
-        EARLIEST_LOCAL_TIMESTAMP, ListOffsetsPartition, ListOffsetsPartitionResponse,
-    },
+    messages::list_offsets::{EARLIEST_LOCAL_TIMESTAMP, ListOffsetsPartitionResponse},
     records::BatchBuilder,
 };
 use serde_json::Value;
@@ -47,7 +45,7 @@ use crate::{
         produce::{now_ms, produce},
         wire::Wire,
     },
-    records::list_offsets::look_up,
+    records::list_offsets::look_up_when_available,
     storage::retention::segments,
 };
 
@@ -210,11 +208,7 @@ pub(crate) fn offset_of(
     topic: &str,
     timestamp: i64,
 ) -> ListOffsetsPartitionResponse {
-    let asked = ListOffsetsPartition {
-        timestamp,
-        ..Default::default()
-    };
-    look_up(&mut Wire::connect(broker), topic, asked)
+    look_up_when_available(&mut Wire::connect(broker), topic, timestamp)
 }
 
 /// Waits until only the bucket has the records of partition 0 below `offset`.

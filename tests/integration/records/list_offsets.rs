@@ -1,6 +1,6 @@
 //! Offsets by timestamp, the ends of partitions, and the ends of leader epochs.
 
-use odradek_harness::broker::Broker;
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -43,13 +43,26 @@ pub(crate) fn look_up(
     response.topics[0].partitions[0].clone()
 }
 
+/// Asks partition 0 for a timestamp, and again while the offset is not available. A restarted
+/// broker is ready before its leader epochs have begun.
+pub(crate) fn look_up_when_available(
+    wire: &mut Wire,
+    topic: &str,
+    timestamp: i64,
+) -> ListOffsetsPartitionResponse {
+    wait::until("the offset is available", || {
+        let asked = ListOffsetsPartition {
+            timestamp,
+            ..Default::default()
+        };
+        let found = look_up(wire, topic, asked);
+        (found.error_code != ErrorCode::OffsetNotAvailable).then_some(found)
+    })
+}
+
 /// Offset and timestamp of the record that partition 0 has for a timestamp; -1 for none.
 pub(crate) fn offset_at(wire: &mut Wire, topic: &str, timestamp: i64) -> (i64, i64) {
-    let asked = ListOffsetsPartition {
-        timestamp,
-        ..Default::default()
-    };
-    let found = look_up(wire, topic, asked);
+    let found = look_up_when_available(wire, topic, timestamp);
     assert_eq!(found.error_code, ErrorCode::None);
     (found.offset, found.timestamp)
 }
@@ -205,7 +218,7 @@ async fn a_leader_epoch_ends_where_the_log_does() {
     broker.kill();
     broker.start_again();
     let mut wire = Wire::connect(&broker);
-    let end = odradek_harness::wait::until("the broker leads again", || {
+    let end = wait::until("the broker leads again", || {
         let end = epoch_end(&mut wire, "epochs", -1, 0);
         (end.0 != ErrorCode::NotLeaderOrFollower).then_some(end)
     });
