@@ -207,6 +207,8 @@ async fn a_topic_is_compacted_under_load_while_consumers_read() {
         wait::until("the topic is compacted", || {
             (size(&segments(&broker, codec)) < 3 << 20).then_some(())
         });
+        // The files shrink during a run, but only a finished run is counted and checkpointed.
+        broker.wait_for_line(&format!("log compacted partition={codec}-0"));
         assert_last_values(&read_to_end(&broker, codec), RECORDS);
         assert_eq!(watermarks(&broker, codec, 0), (0, RECORDS as i64));
     }
