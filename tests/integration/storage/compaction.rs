@@ -24,6 +24,7 @@ use rdkafka::{
 
 use crate::{
     broker::admin_port::{metric, status},
+    groups::offsets::coordinator,
     librdkafka::{
         client::{config, create_topic, producer, watermarks},
         closable::Closable,
@@ -379,6 +380,8 @@ async fn the_topic_of_committed_offsets_stays_small() {
     ];
     let mut broker = Broker::start_with(&[EAGER, &settings].concat());
     create_topic(&broker, "read", PARTITIONS, &[]).await;
+    // While the coordinator loads, librdkafka retries a commit only twice.
+    coordinator(&broker);
     let commit = |broker: &Broker, offset: i64| {
         let consumer = Closable::consumer(&config(broker, &[("group.id", "reader")]));
         let mut offsets = TopicPartitionList::new();
