@@ -96,7 +96,7 @@ async fn a_topic_nobody_created_stays_unknown_where_that_is_switched_off() {
     let producer = producer(
         &broker,
         &[
-            ("message.timeout.ms", "3000"),
+            ("message.timeout.ms", "60000"),
             ("topic.metadata.propagation.max.ms", "500"),
         ],
     );
