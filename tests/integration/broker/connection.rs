@@ -7,7 +7,7 @@ use std::{
 
 use odradek_harness::{
     broker::{Broker, Setup},
-    port,
+    port, wait,
 };
 use odradek_protocol::{
     ErrorCode,
@@ -36,13 +36,17 @@ async fn answers_leave_in_the_order_of_their_requests_however_long_one_takes() {
     create_topic(&broker, "order", 2, &[]).await;
     let mut wire = Wire::connect(&broker);
     let id = topic_id(&mut wire, "order");
-    let mut poll = raw::fetch::request(id, vec![asked(1, 0)]);
+    // This poll outlasts the read timeout, so a response that waits for it fails the test.
+    let mut held = raw::fetch::request(id, vec![asked(1, 0)]);
+    held.max_wait_ms = 2 * wait::PATIENCE.as_millis() as i32;
+    let mut poll = raw::fetch::request(id, vec![asked(1, 1)]);
     poll.max_wait_ms = 700;
     let began = Instant::now();
     for _ in 0..20 {
         let produce = raw::produce::request(id, 0, batch_of(1, 10));
         wire.send(raw::produce::VERSION, &produce);
     }
+    wire.send(raw::fetch::VERSION, &held);
     wire.send(raw::fetch::VERSION, &poll);
     wire.send(0, &ApiVersionsRequest::default());
     for offset in 0..20 {
@@ -52,10 +56,9 @@ async fn answers_leave_in_the_order_of_their_requests_however_long_one_takes() {
             offset
         );
     }
-    assert!(
-        began.elapsed() < Duration::from_millis(700),
-        "what came before it waits for no poll"
-    );
+    raw::produce::produce(&mut Wire::connect(&broker), id, 1, batch_of(1, 10)).unwrap();
+    let woken: FetchResponse = wire.receive(raw::fetch::VERSION);
+    assert_eq!(batches(only_partition(&woken)).len(), 1);
     let polled: FetchResponse = wire.receive(raw::fetch::VERSION);
     assert!(batches(only_partition(&polled)).is_empty());
     let _: ApiVersionsResponse = wire.receive(0);
