@@ -98,7 +98,8 @@ async fn a_hundred_clients_that_ask_for_50_mb_and_never_read_cost_next_to_nothin
 
 #[tokio::test(flavor = "multi_thread")]
 async fn whoever_does_not_take_an_answer_is_closed_and_whoever_is_slow_is_not() {
-    let broker = Broker::start_with(&[("socket.stall.timeout.ms", "1000")]);
+    // The timeout is longer than a pause of the test on a busy machine.
+    let broker = Broker::start_with(&[("socket.stall.timeout.ms", "2500")]);
     large_topic(&broker, "slow").await;
     let mut deaf = Wire::connect(&broker);
     let request = large_fetch(&mut deaf, "slow");
@@ -117,7 +118,11 @@ async fn whoever_does_not_take_an_answer_is_closed_and_whoever_is_slow_is_not() 
         left -= step;
         thread::sleep(Duration::from_millis(50));
     }
-    assert!(Duration::from_secs(2) < began.elapsed());
+    assert!(Duration::from_secs(4) < began.elapsed());
+    // A read before the timeout would be progress. The limit is far below the default timeout.
+    let complaint = "the client does not read its responses";
+    let is_logged = || Ok(broker.printed().contains(complaint));
+    wait::try_until(complaint, Duration::from_secs(10), is_logged).unwrap();
     // The client that did not read gets the bytes that the kernel had buffered, and then the end.
     let mut taken = 0;
     let end = loop {
@@ -129,13 +134,13 @@ async fn whoever_does_not_take_an_answer_is_closed_and_whoever_is_slow_is_not() 
     };
     println!("a deaf client was given {taken} bytes, then {end:?}");
     assert!(taken < 40_000_000, "{taken}");
-    let complaint = "the client does not read its responses";
-    assert!(broker.printed().contains(complaint), "{}", broker.printed());
 }
 
 #[test]
 fn a_request_that_stops_arriving_is_given_up_and_one_that_trickles_is_not() {
-    let broker = Broker::start_with(&[("socket.stall.timeout.ms", "1000")]);
+    // The timeout is longer than a pause of the test on a busy machine, and shorter than the 2.6 s
+    // from the first byte to the last.
+    let broker = Broker::start_with(&[("socket.stall.timeout.ms", "2300")]);
     let mut stopped = Wire::connect(&broker);
     stopped.stream.write_all(&[0, 0, 1, 0, 0, 18]).unwrap();
     let began = Instant::now();
@@ -148,17 +153,17 @@ fn a_request_that_stops_arriving_is_given_up_and_one_that_trickles_is_not() {
     let answer: ApiVersionsResponse = trickling.receive(0);
     assert_eq!(answer.error_code, ErrorCode::None);
     assert!(stopped.is_closed());
-    assert!(Duration::from_secs(1) <= began.elapsed());
+    assert!(Duration::from_millis(2300) <= began.elapsed());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_idle_connection_is_closed_and_one_that_waits_for_records_is_not() {
-    let broker = Broker::start_with(&[("connections.max.idle.ms", "2000")]);
+    let broker = Broker::start_with(&[("connections.max.idle.ms", "2500")]);
     create_topic(&broker, "idle", 1, &[]).await;
     let mut polling = Wire::connect(&broker);
     let id = topic_id(&mut polling, "idle");
     let mut poll = raw::fetch::request(id, vec![asked(0, 0)]);
-    poll.max_wait_ms = 5000;
+    poll.max_wait_ms = 4500;
     polling.send(raw::fetch::VERSION, &poll);
 
     let mut silent = Wire::connect(&broker);
@@ -180,7 +185,10 @@ async fn an_idle_connection_is_closed_and_one_that_waits_for_records_is_not() {
     let closed_after = began.elapsed();
     assert!(silent.is_closed());
     println!("an idle connection was closed after {closed_after:?}");
-    assert!(Duration::from_secs(2) <= closed_after, "{closed_after:?}");
+    assert!(
+        Duration::from_millis(2500) <= closed_after,
+        "{closed_after:?}"
+    );
     talk.join().unwrap();
     let response: FetchResponse = polling.receive(raw::fetch::VERSION);
     assert_eq!(response.error_code, ErrorCode::None);
