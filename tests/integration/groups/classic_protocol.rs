@@ -15,7 +15,9 @@ use odradek_protocol::{
 };
 
 use crate::raw::{
-    groups::{Member, broker_with_groups, describe, document, find_coordinator, list, settle},
+    groups::{
+        Member, begin_joins, broker_with_groups, describe, document, find_coordinator, list, settle,
+    },
     wire::Wire,
 };
 
@@ -107,8 +109,8 @@ fn a_member_that_never_syncs_is_put_out_and_the_others_go_on() {
     for member in &mut members {
         // The leader may need this long to sync on a busy machine.
         member.rebalance_timeout_ms = 5_000;
-        member.begin_join();
     }
+    begin_joins(&mut members);
     let joined: Vec<_> = members.iter_mut().map(Member::end_join).collect();
     assert!(joined.iter().all(|it| it.error_code == ErrorCode::None));
     // The member whose join arrived first is the leader.

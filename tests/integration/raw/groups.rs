@@ -68,13 +68,18 @@ impl Member {
         }
     }
 
-    /// Gets an id first if it needs one, and then waits to be let into a generation.
-    pub(crate) fn begin_join(&mut self) {
+    /// Gets an id if it needs one. That does not begin a rebalance.
+    fn ensure_id(&mut self) {
         if self.id.is_empty() && self.instance_id.is_none() {
             let answer: JoinGroupResponse = self.wire.call(9, &self.join_request());
             assert_eq!(answer.error_code, ErrorCode::MemberIdRequired);
             self.id = answer.member_id;
         }
+    }
+
+    /// Gets an id first if it needs one, and then waits to be let into a generation.
+    pub(crate) fn begin_join(&mut self) {
+        self.ensure_id();
         let request = self.join_request();
         self.wire.send(9, &request);
     }
@@ -157,11 +162,20 @@ impl Member {
     }
 }
 
-/// All of them join, in that order, and sync. The leader gives each its own id as assignment.
-pub(crate) fn settle(members: &mut [Member]) {
+/// Sends the joins of all of them without a round trip in between, because an empty group waits
+/// only for its initial delay. Any of them may become the leader.
+pub(crate) fn begin_joins(members: &mut [Member]) {
     for member in &mut *members {
+        member.ensure_id();
+    }
+    for member in members {
         member.begin_join();
     }
+}
+
+/// All of them join and sync. The leader gives each its own id as assignment.
+pub(crate) fn settle(members: &mut [Member]) {
+    begin_joins(members);
     let mut all = Vec::new();
     for member in &mut *members {
         let joined = member.end_join();
