@@ -320,6 +320,8 @@ fn a_new_leader_trusts_no_connection_from_before_its_election() {
         place(coordinator(other)).filter(|it| *it != first)
     });
     let mut producer = Producer::begin(&brokers[coordinating], "p");
+    // The first connection may be from before this coordinator took over.
+    producer.reconnect(&brokers[coordinating]);
     wait::until("the partition is added", || {
         (producer.add("t", 0) == ErrorCode::None).then_some(())
     });

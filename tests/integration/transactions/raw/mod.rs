@@ -460,6 +460,8 @@ async fn a_transaction_without_records_ends_after_a_restart_and_by_its_time_out(
     broker.start_again();
     producer.wire = Wire::connect(&broker);
     producer.wait_for_state("Ongoing");
+    // The coordinator trusts no connection from before it took over, which may follow `/readyz`.
+    producer.wire = Wire::connect(&broker);
     assert_eq!(producer.end(3, true).error_code, ErrorCode::None);
     producer.wait_for_state("CompleteCommit");
 
