@@ -8,6 +8,7 @@ use std::{
 use odradek_harness::{broker::Broker, wait};
 use rdkafka::consumer::Consumer;
 
+use super::offsets::coordinator;
 use crate::{
     librdkafka::{
         client::{self, create_topic, send_all, values},
@@ -133,6 +134,8 @@ async fn consumers_go_on_after_the_broker_was_killed() {
         }
         (seen.len() == 2).then_some(())
     });
+    // Consumers can read before their group is loaded.
+    coordinator(&broker);
     balance(&consumers, 2);
     assert_eq!(document(&broker, "readers")["generation"], generation);
 }

@@ -16,7 +16,7 @@ use odradek_protocol::{
 };
 use serde_json::Value;
 
-use super::wire::Wire;
+use super::{offsets::is_loaded, wire::Wire};
 
 /// A member, on a connection of its own.
 pub(crate) struct Member {
@@ -194,7 +194,7 @@ pub(crate) fn settle(members: &mut [Member]) {
     }
 }
 
-/// Makes sure that the group's coordinator is there and has loaded.
+/// Makes sure that the group's coordinator is there and has loaded all groups.
 pub(crate) fn find_coordinator(wire: &mut Wire, group: &str) {
     let request = FindCoordinatorRequest {
         coordinator_keys: vec![group.to_owned()],
@@ -203,8 +203,7 @@ pub(crate) fn find_coordinator(wire: &mut Wire, group: &str) {
     wait::until("the coordinator is there", || {
         let answer: FindCoordinatorResponse = wire.call(4, &request);
         let found = answer.coordinators[0].error_code == ErrorCode::None;
-        (found && describe(wire, group).error_code != ErrorCode::CoordinatorLoadInProgress)
-            .then_some(())
+        (found && is_loaded(wire)).then_some(())
     });
 }
 

@@ -269,6 +269,12 @@ async fn mistakes_get_kafkas_codes() {
         id: 1,
         epoch: 0,
     };
+    // This id is in another partition, which may load later.
+    wait::until("all transactional ids are loaded", || {
+        let request = ListTransactionsRequest::default();
+        let listed: ListTransactionsResponse = nobody.wire.call(1, &request);
+        (listed.error_code != ErrorCode::CoordinatorLoadInProgress).then_some(())
+    });
     let refused = end(&mut nobody, true);
     assert_eq!(refused, ErrorCode::InvalidProducerIdMapping);
     assert_eq!(
