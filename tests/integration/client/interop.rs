@@ -19,7 +19,7 @@ use odradek_client::{
         config::{ConsumerConfig, OffsetReset},
         record::ConsumerRecord,
     },
-    producer::{config::ProducerConfig, record::ProducerRecord},
+    producer::{config::ProducerConfig, delivery::Delivery, record::ProducerRecord},
 };
 use odradek_harness::broker::Broker;
 use tokio::time::timeout;
@@ -51,6 +51,29 @@ async fn create(broker: &Broker, topic: &str, partitions: i32) {
     for (_, created) in admin.create_topics(topics).await.unwrap() {
         created.unwrap();
     }
+}
+
+/// Repeats a send if `max.block.ms` has passed before the broker's first answer. A wait for memory
+/// ends with the same error, so the producer's buffer must have room.
+async fn send_until_answered(
+    producer: &Producer,
+    record: ProducerRecord,
+) -> Result<Delivery, Error> {
+    let is_unanswered = |error: &Error| match error {
+        Error::TimedOut { last, .. } => matches!(**last, Error::Unanswered),
+        _ => false,
+    };
+    let answered = async {
+        loop {
+            let sent = Box::pin(producer.send(record.clone())).await;
+            if !sent.as_ref().is_err_and(is_unanswered) {
+                return sent;
+            }
+        }
+    };
+    timeout(PATIENCE, answered)
+        .await
+        .expect("the broker answers")
 }
 
 /// Polls until `count` records have arrived.
@@ -187,8 +210,7 @@ async fn a_full_memory_holds_senders_up_for_max_block_ms_and_no_longer() {
     create(&broker, "held", 1).await;
     let settings = [("buffer.memory", "2000"), ("max.block.ms", "300")];
     let producer = producer(&broker, &settings);
-    let first = producer
-        .send(ProducerRecord::new("held", "first"))
+    let first = send_until_answered(&producer, ProducerRecord::new("held", "first"))
         .await
         .unwrap();
     first.wait().await.unwrap();
@@ -290,7 +312,7 @@ async fn what_cannot_be_sent_is_refused_with_the_reason() {
     create(&broker, "small", 1).await;
     let settings = [("max.request.size", "1000"), ("max.block.ms", "500")];
     let producer = producer(&broker, &settings);
-    let send = async |record| producer.send(record).await.err();
+    let send = async |record| send_until_answered(&producer, record).await.err();
     let large = send(ProducerRecord::new("small", vec![0; 1000])).await;
     assert!(
         matches!(large, Some(Error::RecordTooLarge { .. })),
