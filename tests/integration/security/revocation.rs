@@ -63,7 +63,9 @@ async fn an_expired_list_refuses_clients_until_it_is_renewed() {
     let port = port::unused();
     let file = authority.revoke(1, &[], 2001);
     let mut broker = tls::broker(&authority, port, &[REQUIRED, ("ssl.crl.location", &file)]);
-    broker.expect_error("expired at 2001-01-01T00:00:00Z");
+    let error = "expired at 2001-01-01T00:00:00Z";
+    broker.expect_error(error);
+    broker.wait_for_line(error);
     let alice = client(&authority, port, "alice");
     refused(&alice).await;
     broker.wait_for_line("a CRL for its chain expired");
