@@ -6,7 +6,7 @@ use odradek_client::{admin::topics::NewTopic, cluster::image::Partition};
 use odradek_harness::wait;
 
 use super::{
-    Cluster,
+    Cluster, catch_up,
     followers::wait_for_fourth_broker,
     records::{Load, check_all_are_there},
 };
@@ -31,16 +31,10 @@ pub(super) fn ok(cluster: &Cluster, arguments: &str) -> String {
     output
 }
 
-/// Waits until the broker that describes topics has all committed metadata. A tool may have seen
-/// the end of its work on other brokers.
-pub(super) async fn catch_up(cluster: &Cluster) {
-    // A broker catches up with the controller before it answers this request.
-    cluster.admin().list_reassignments(None).await.unwrap();
-}
-
 /// How many replicas and how many leaders each broker has of a topic.
 async fn shares(cluster: &Cluster, topic: &str) -> BTreeMap<i32, (usize, usize)> {
-    catch_up(cluster).await;
+    // Broker 1 describes the topic, and the tool may have seen the end of its work elsewhere.
+    catch_up(cluster.broker(1));
     let mut shares = BTreeMap::new();
     let settled = cluster.wait_for(topic, |it| it.leader == it.replicas.first().copied());
     for partition in settled.await.partitions.into_values() {

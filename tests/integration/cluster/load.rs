@@ -6,10 +6,7 @@ use std::process::{Command, Stdio};
 use odradek_client::{TopicPartition, cluster::image::Partition};
 use odradek_harness::{program, wait};
 
-use super::{
-    Cluster,
-    balance::{catch_up, ok},
-};
+use super::{Cluster, balance::ok, catch_up};
 use crate::{
     cli::said_by,
     console::{confirmations::preview, visitor::Visitor},
@@ -32,7 +29,7 @@ async fn create_hot(cluster: &Cluster, assignment: &str) {
 
 /// The sorted leaders of `hot`, when all its reassignments and elections are over.
 async fn leaders(cluster: &Cluster, replicas: usize) -> Vec<i32> {
-    catch_up(cluster).await;
+    catch_up(cluster.broker(1));
     let is_settled =
         |it: &Partition| it.replicas.len() == replicas && it.leader == Some(it.replicas[0]);
     let partitions = cluster.wait_for("hot", is_settled).await.partitions;
