@@ -465,3 +465,38 @@ fn a_hole_that_is_written_off_gets_the_commit_markers_of_earlier_records_back() 
     });
     assert_eq!(markers, [Some((1, TransactionOutcome::Commit)), None]);
 }
+
+#[test]
+fn a_flipped_bit_is_restored_anywhere_in_a_marker_of_any_length() {
+    for participants in [0, 19, 300] {
+        let place = LogFixture::new(LogConfig::default());
+        let mut log = place.open();
+        write(&mut log, 1, 0);
+        let marker_at = log.view().size_bytes() as usize;
+        let abort = EndTransactionMarker {
+            outcome: TransactionOutcome::Abort,
+            coordinator_epoch: 0,
+        };
+        let marker = BatchBuilder::end_transaction_of(1, 0, abort, NOW_MS, &vec![7; participants]);
+        let raises_epoch = false;
+        push(&mut log, marker, Admission::Marker { raises_epoch });
+        log.close_clean(NOW_MS).unwrap();
+        let segment = place.file("00000000000000000000.log");
+        let sound = std::fs::read(&segment).unwrap();
+        // The checksum covers the batch from its byte 21 on.
+        for byte in marker_at + 21..sound.len() {
+            // Without a snapshot, recovery needs the marker.
+            for name in place.file_names(".snapshot") {
+                std::fs::remove_file(place.file(&name)).unwrap();
+            }
+            let mut flipped = sound.clone();
+            flipped[byte] ^= 1 << (byte % 8);
+            std::fs::write(&segment, flipped).unwrap();
+            let what = format!("byte {byte} of {}", sound.len());
+            let options = place.options(PreviousStop::ProcessDied, 2);
+            let (log, _) = Log::salvage(&place.context(), &options).expect(&what);
+            assert_eq!(aborted(&log, 0..2), [(0, 1)], "{what}");
+            assert!(std::fs::read(&segment).unwrap() == sound, "{what}");
+        }
+    }
+}

@@ -72,8 +72,9 @@ impl Log {
         }
     }
 
-    /// Like [`open`](Self::open), but restores a flipped bit in the head of a batch, and passes
-    /// over other corrupt batches. [`Recovery::corrupt_from`] names the first of those.
+    /// Like [`open`](Self::open), but restores a flipped bit in the head of a batch or in a
+    /// transaction marker, and passes over other corrupt batches. [`Recovery::corrupt_from`] names
+    /// the first of those.
     pub fn salvage(
         context: &LogContext,
         options: &OpenOptions,

@@ -20,8 +20,12 @@ use crate::{
     segment::{LOG_SUFFIX, Segment, segment_path},
 };
 
-/// Recovery needs only this much of a batch: its header, or a whole transaction marker.
+/// The start of a batch of records. Recovery needs only its header.
 const HEAD_BYTES: usize = 96;
+
+/// Recovery needs all of a transaction marker, which may list the partitions of its transaction.
+/// The search for its bit takes quadratic time.
+const MARKER_BYTES_MAX: usize = 32 << 10;
 
 /// Each bit of the head costs one checksum of the batch.
 const BATCH_BYTES_MAX: u32 = 16 << 20;
@@ -182,7 +186,15 @@ fn flipped_byte(bytes: &mut [u8], room: &Range<i64>) -> Option<(usize, u8)> {
                 && body.is_some_and(|body| header.checksum(body) == header.crc)
         })
     };
-    let mut repairs = (0..8 * bytes.len().min(HEAD_BYTES)).filter_map(|bit| {
+    // If the header is wrong about its batch, then the header has the flipped bit.
+    let marker = BatchHeader::parse(bytes)
+        .ok()
+        .filter(|it| it.attributes.is_control());
+    let marker_bytes = marker
+        .map(|it| it.total_len())
+        .filter(|it| *it <= MARKER_BYTES_MAX);
+    let head_bytes = marker_bytes.unwrap_or(HEAD_BYTES).min(bytes.len());
+    let mut repairs = (0..8 * head_bytes).filter_map(|bit| {
         let at = bit / 8;
         let mask = 1 << (bit % 8);
         bytes[at] ^= mask;
