@@ -68,10 +68,12 @@ impl MetadataHandle {
     /// Waits until the image has every change that the controller has committed so far. Another
     /// broker may have confirmed a change that this one has not heard of yet.
     pub(crate) async fn catch_up(&self) -> Result<(), Refusal> {
-        if self.is_active_controller() {
-            return Ok(());
-        }
-        let committed = self.remote().high_watermark().await?;
+        // Even the controller may apply a change later than another node does.
+        let committed = if self.is_active_controller() {
+            self.quorum().status().high_watermark
+        } else {
+            self.remote().high_watermark().await?
+        };
         let applied = self.quorum().wait_for(|it| committed <= it.applied_end);
         match tokio::time::timeout(IN_FORCE_MAX, applied).await {
             Ok(Some(_)) => Ok(()),
