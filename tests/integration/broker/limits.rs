@@ -355,16 +355,19 @@ async fn a_stop_waits_for_nobody_for_long_and_says_meanwhile_that_it_is_not_read
 #[tokio::test(flavor = "multi_thread")]
 async fn producers_without_number_do_not_make_the_broker_grow() {
     const STEP: i64 = 8000;
-    const PRODUCERS: i64 = 3 * STEP;
     // On a slow machine the periodic flush would come during the test, and it needs 2 MB once.
     let mut broker = Broker::start_with(&[("log.recovery.flush.interval.ms", "3600000")]);
-    create_topic(&broker, "producers", 1, &[]).await;
+    create_topic(&broker, "producers", 1, &[("write.caching", "true")]).await;
     let mut wire = Wire::connect(&broker);
     let id = topic_id(&mut wire, "producers");
     let mut grown = Vec::new();
     let mut before = broker.resident_bytes();
-    for first in [0, STEP, 2 * STEP] {
-        for producer_id in first..first + STEP {
+    let mut producers = 0;
+    // Without a limit each step takes 2 MB. A buffer, a thread or a huge page takes as much, but
+    // only once. The first step fills the table.
+    while !grown.iter().skip(1).any(|it| *it < 1 << 20) {
+        assert!(grown.len() < 6, "{grown:?}");
+        for producer_id in producers..producers + STEP {
             let batch =
                 BatchBuilder::new()
                     .producer(producer_id, 0, 0)
@@ -374,18 +377,17 @@ async fn producers_without_number_do_not_make_the_broker_grow() {
         let now = broker.resident_bytes();
         grown.push(now.saturating_sub(before));
         before = now;
+        producers += STEP;
     }
     println!("grown by {grown:?} bytes with each {STEP} producers");
-    // Without a limit each step takes 2 MB. A buffer or a huge page takes as much, but only once.
-    assert!(grown[1].min(grown[2]) < 1 << 20, "{grown:?}");
     broker.kill();
     broker.start_again();
     // The newest producers are still known: a retry is detected as a duplicate.
     let again = BatchBuilder::new()
-        .producer(PRODUCERS - 1, 0, 0)
+        .producer(producers - 1, 0, 0)
         .record(now_ms(), None, None);
     let offset = produce(&mut Wire::connect(&broker), id, 0, again.build().to_bytes()).unwrap();
-    assert_eq!(offset, PRODUCERS - 1);
+    assert_eq!(offset, producers - 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
